@@ -36,7 +36,7 @@ example      = $(CC) $(CFLAGS) -std=c11 -Wall -Wextra -pedantic -Werror -Iinclud
     examples/c/server.c -o $(BUILD)/$(1) $(BUILD)/libraft.a -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-mixed demo-sql demo-rocksdb setup test test-long lint sim lib raftctl kv sql \
+.PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster setup test test-long lint sim lib raftctl kv sql \
         bench bench-instructions bench-compare bench-groups bench-snapshots bench-languages \
         generate dist install clean
 
@@ -61,6 +61,11 @@ demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and 
 demo-rocksdb: lib ## 64 regions on RocksDB: add a node, move regions under load, delete one
 	@.ci/setup examples
 	@tests/examples/rocksdb/run --demo $(BUILD)
+
+demo-disaster: raftctl ## 50 tenants on SQLite in Node.js: recover from two lost disks, restore from three
+	@.ci/setup tenants
+	@node bindings/node/build.mjs $(PROFILE)
+	@tests/examples/disaster $(BUILD)/raftctl
 
 setup: ## install the tools of `make test` and of the Python tests; other targets install their own
 	@.ci/setup test python

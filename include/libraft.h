@@ -291,6 +291,9 @@
 // This replica was removed from the group. If its node is added again, the replica resumes
 // automatically.
 #define LIBRAFT_ERR_REMOVED 307
+// The group would begin empty, although the catalog's archive has backups of its id. An
+// operator must restore it, or start it empty.
+#define LIBRAFT_ERR_BACKUPS_EXIST 308
 // A file could not be read or written.
 #define LIBRAFT_ERR_IO 401
 // The disk is full. Service resumes automatically when space is available.
@@ -443,9 +446,9 @@
 #define LIBRAFT_PROBLEM_FORMATION_REFUSED 307
 // The group already exists, without this data directory.
 #define LIBRAFT_PROBLEM_NOT_JOINED 308
-// This node is copying the backup that `restore_from` names.
+// This node reads the archive, to find or copy the state with which the group begins.
 #define LIBRAFT_PROBLEM_FETCHING 309
-// The backup that `restore_from` names cannot be used.
+// The group cannot begin, because its archive or its backup cannot be used.
 #define LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE 310
 // This node waits to be added to the group by its leader.
 #define LIBRAFT_PROBLEM_NOT_ADDED 311
@@ -455,6 +458,8 @@
 #define LIBRAFT_PROBLEM_SECOND_GROUP 313
 // Another formation of the group has replaced this replica, which keeps its data.
 #define LIBRAFT_PROBLEM_SUPERSEDED 314
+// The group has backups, so it does not begin empty by itself.
+#define LIBRAFT_PROBLEM_AWAITS_RESTORE 315
 // The group has no leader that this node knows.
 #define LIBRAFT_PROBLEM_NO_LEADER 401
 // The leader commits nothing.
@@ -487,8 +492,8 @@
 #define LIBRAFT_PROBLEM_MACHINE_LINGERS 509
 // The catalog has not started the groups of this node yet.
 #define LIBRAFT_PROBLEM_CATALOG_STARTING 601
-// The replica was recovered, and does not serve until the catalog has adopted it.
-#define LIBRAFT_PROBLEM_UNADOPTED 602
+// The catalog lists groups of which no replica has survived.
+#define LIBRAFT_PROBLEM_GROUPS_LOST 602
 // The catalog has given this node the group, but the program has started that id itself.
 #define LIBRAFT_PROBLEM_ID_IN_USE 603
 // This node holds a replica that the catalog has not given it, and has stopped it.
@@ -655,29 +660,38 @@ typedef struct libraft_backup {
   uint64_t term;
   // The length of the state in bytes.
   uint64_t bytes;
-  // Bytes of the state that were written because the archive did not have them yet. 0 if nothing
+  // Bytes of the state that were written because its chain did not have them yet. 0 if nothing
   // was applied since an earlier backup; `backup` then returns that backup.
   uint64_t written_bytes;
-} libraft_backup;
-
-// A backup and its origin.
-typedef struct libraft_archived_backup {
-  size_t size;
+  // Identifies the backup in its archive.
+  const char *name;
+  // The folder of its chain: a full backup and its increments, which are removed together.
+  const char *chain;
   // The name of the cluster.
   const char *cluster;
   // The formation of the group: see libraft_group_status.
   const char *formation;
-  // When it was created, in seconds since the Unix epoch; 0 if unknown.
+  // The group's generation; 0 unless a catalog has created it.
+  uint64_t generation;
+  // The `data` with which a catalog has created the group.
+  const char *data;
+  size_t data_len;
+  // How many voters the group had.
+  uint64_t voters;
+  // The version of the state machine.
+  uint64_t machine_version;
+  // When it was made, in seconds since the Unix epoch; 0 if unknown.
   uint64_t made_at_seconds;
-  // Its group, index and size.
-  const struct libraft_backup *backup;
-} libraft_archived_backup;
+  // Whether a catalog has deleted this generation of the group since.
+  int32_t is_deleted;
+  int32_t reserved0;
+} libraft_backup;
 
 // What an archive holds.
 typedef struct libraft_backup_list {
   size_t size;
   // The backups of all formations, by group and oldest first.
-  const struct libraft_archived_backup *const *backups;
+  const struct libraft_backup *const *backups;
   size_t backups_count;
   // One sentence for each manifest that cannot be read.
   const char *const *problems;
@@ -715,8 +729,9 @@ typedef struct libraft_completion {
 // Which backup to find.
 typedef struct libraft_find_options {
   size_t size;
-  // Considers only backups whose index is below this. 0 means no limit.
-  uint64_t before_index;
+  // Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
+  // means no limit.
+  uint64_t before_seconds;
   // Also reads the whole backup, and verifies the hash of each block.
   int32_t verify;
   int32_t reserved0;
@@ -832,8 +847,8 @@ typedef struct libraft_group_status {
   // milliseconds. It stays low while the group is idle. If no backup is known, this is the time
   // since the member became the leader. Only the leader knows it; on other members it is 0.
   uint64_t backup_age_ms;
-  // Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
-  // knows it. May be NULL.
+  // Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
+  // May be NULL.
   const struct libraft_error *backup_failure;
 } libraft_group_status;
 
@@ -963,10 +978,10 @@ typedef struct libraft_initial_member {
 //   returns. 0 means never. By default 0.
 // - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
 //   the state does not change. By default 60 min; from 1 ms to 365 days.
-// - `retained_backups`: How many of the newest backups stay in `backup_to`. Older ones are removed
-//   once a newer one has been verified, unless `retained_backup_days` keeps them. Backups of other
-//   formations of the group are never removed. If both options are 0, all backups stay. By default
-//   0; from 0 to 100,000.
+// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Once a newer
+//   backup has been verified, the chains are removed in which neither this option nor
+//   `retained_backup_days` keeps one. Backups of other formations of the group are never removed.
+//   If both options are 0, all backups stay. By default 0; from 0 to 100,000.
 // - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 //   of the most recent days that have one. By default 0; from 0 to 100,000.
 typedef const char *libraft_group_tuning;
@@ -993,13 +1008,12 @@ typedef struct libraft_group_options {
   int64_t priority;
   // Text that all members can read, such as an address for clients. At most 256 bytes.
   const char *member_text;
-  // A new group starts from a backup in this archive. Give all initial members the same backup.
-  // Ignored if the data directory already holds the group.
+  // A new group begins with the newest backup in this archive. Give it to all initial members.
+  // Ignored once the group exists, and if `backup_to` has another backup as its newest.
   struct libraft_storage *restore_from;
-  // The index of the backup in `restore_from`. By default the newest one.
-  uint64_t restore_index;
   // The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
-  // backup. Give all members the same archive.
+  // backup. Give all members the same archive. A new group does not form while it has backups of
+  // the group, or cannot be read: see `raftctl restore`.
   struct libraft_storage *backup_to;
   libraft_group_tuning tuning;
 } libraft_group_options;
@@ -1490,10 +1504,9 @@ int32_t libraft_error_problem_kind(const struct libraft_error *error);
 // otherwise 0.
 int32_t libraft_error_retriable(const struct libraft_error *error);
 
-// Finds the newest backup of a group, if there is one. If the group was formed several times,
-// only the formation that was backed up last counts. Fails with LIBRAFT_ERR_CORRUPTED, or as
-// the archive does. By default the call has no timeout. Result: libraft_call_get_backup; NULL
-// if there is none.
+// Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+// deleted do not count. Fails with LIBRAFT_ERR_CORRUPTED, or as the archive does. By default
+// the call has no timeout. Result: libraft_call_get_backup; NULL if there is none.
 int32_t libraft_find_backup(const struct libraft_storage *archive, uint64_t group_id,
                             const struct libraft_find_options *options,
                             const struct libraft_call_options *how, struct libraft_call **call,
@@ -1729,13 +1742,6 @@ int32_t libraft_node_set_credentials(struct libraft_node *node,
 // Lets the node lead again.
 int32_t libraft_node_undrain(struct libraft_node *node, struct libraft_error **error);
 
-// Removes the blocks that no backup needs, and returns their number. Fails with
-// LIBRAFT_ERR_BUSY while a backup is in progress. By default the call has no timeout. Result:
-// libraft_call_get_number.
-int32_t libraft_prune_backups(const struct libraft_storage *archive,
-                              const struct libraft_call_options *how, struct libraft_call **call,
-                              struct libraft_error **error);
-
 // Gets the queue's file descriptor, which is readable while the queue holds events. Use it with
 // poll, epoll, libuv, libevent and the like. When it is readable, call libraft_queue_poll. Never
 // read from it, and never close it. On Windows it is a SOCKET, for select, WSAPoll or
@@ -1762,11 +1768,12 @@ int32_t libraft_queue_poll(struct libraft_queue *queue, size_t count_max, uint64
                            const struct libraft_queue_events **events,
                            struct libraft_error **error);
 
-// Removes the backup of a group at `index`, if it exists. Its blocks stay until
-// libraft_prune_backups. By default the call has no timeout.
-int32_t libraft_remove_backup(const struct libraft_storage *archive, uint64_t group_id,
-                              uint64_t index, const struct libraft_call_options *how,
-                              struct libraft_call **call, struct libraft_error **error);
+// Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for
+// all of its chains. Fails with LIBRAFT_ERR_NOT_FOUND if there are none. By default the call
+// has no timeout.
+int32_t libraft_remove_backups(const struct libraft_storage *archive, const char *folder,
+                               const struct libraft_call_options *how, struct libraft_call **call,
+                               struct libraft_error **error);
 
 // Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
 // call has timed out. A long-running callback should poll this and return early; its result is
@@ -1855,8 +1862,8 @@ void libraft_storage_free(struct libraft_storage *storage);
 int32_t libraft_storage_open(const struct libraft_storage_callbacks *callbacks,
                              struct libraft_storage **storage, struct libraft_error **error);
 
-// Opens a storage that keeps each object in a file below the directory `path`, and creates the
-// directory if it does not exist. It leaves 32 MiB of the disk free. Blocks.
+// Opens a storage that keeps each object in a file below the directory `path`, which is created
+// when it is first used. It leaves 32 MiB of the disk free. Blocks.
 int32_t libraft_storage_open_directory(const char *path, struct libraft_storage **storage,
                                        struct libraft_error **error);
 

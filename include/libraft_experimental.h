@@ -77,7 +77,9 @@ typedef struct libraft_catalog_group {
   // Whether exactly `members` vote. False while the group forms, moves, or takes an emptied node
   // back.
   int32_t settled;
-  int32_t reserved0;
+  // Whether a recovery has found no replica with its state. It then has no members, until it is
+  // created again from a backup, or deleted.
+  int32_t lost;
 } libraft_catalog_group;
 
 // A group that is to be created.
@@ -95,6 +97,10 @@ typedef struct libraft_group_spec {
   // The version of its state machine from the first entry on. It rises later, as that of any
   // group: see `machine_version` in `GroupOptions`.
   uint64_t machine_version;
+  // The name of a backup in the catalog's `backup_to`, with whose state the group begins. It may
+  // be of another group id. The group has at least the backup's `machine_version`, and the
+  // backup's `data` if it is given none. Without a name, the group begins empty.
+  const char *backup;
 } libraft_group_spec;
 
 // Supplies the options and the state machine of a group that is about to start on this node: after
@@ -268,8 +274,8 @@ typedef struct libraft_stopped_node {
   uint64_t node_id;
   // Identifies the data directory.
   const char *incarnation;
-  // Why the node does not start, if a member has reported its directory as rolled back or
-  // copied; otherwise empty.
+  // Why the node does not start, if a member has reported its directory as rolled back,
+  // copied or lost; otherwise empty.
   const char *mark;
   // The groups that the node holds, by ascending id.
   const struct libraft_stopped_group *const *groups;
@@ -290,12 +296,14 @@ int32_t libraft_call_get_catalog_groups(libraft_call *call,
                                         const struct libraft_catalog_group *const **catalog_groups,
                                         size_t *catalog_groups_count, libraft_error **error);
 
-// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
-// if that is a member. Members that are down start it when they return.
+// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
+// runs on this node if that is a member. Members that are down start it when they return.
 //
-// Fails with LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the
-// catalog; LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE.
-// Result: libraft_call_get_catalog_group.
+// Fails with LIBRAFT_ERR_BACKUPS_EXIST if it would begin empty beside backups of its id; with
+// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
+// LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the catalog;
+// LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE. Result:
+// libraft_call_get_catalog_group.
 int32_t libraft_catalog_create_group(struct libraft_catalog *catalog,
                                      const struct libraft_group_spec *spec,
                                      const libraft_call_options *how, libraft_call **call,
@@ -388,13 +396,28 @@ int32_t libraft_node_accept(libraft_node *node, int descriptor, const void *alre
 int32_t libraft_replica_set(struct libraft_replica *replica, const libraft_group_options *options,
                             const libraft_state_machine *machine, libraft_error **error);
 
+// Applies a plan to a stopped node and lifts its `mark`, as `raftctl recover apply` does. The
+// change is durable when this returns. It is safe to repeat. If it is interrupted, the node does
+// not start until it was repeated.
+//
+// This can lose acknowledged writes: those that only the lost nodes have. It asks no question, so
+// show the operator the result of libraft_stopped_describe_plan first, and have them confirm that
+// no lost node can start. Fails with LIBRAFT_ERR_INVALID_ARGUMENT, and changes nothing, if the
+// plan was not made from this directory as it is now.
+int32_t libraft_stopped_apply(const libraft_node_options *options, const char *plan,
+                              libraft_error **error);
+
+// Says what a plan keeps, what may be lost, and what needs a backup, in text for the operator.
+// Free `*description` with libraft_free.
+int32_t libraft_stopped_describe_plan(const char *plan, const char **description,
+                                      libraft_error **error);
+
 // Deletes a stopped node's data of a group, as `raftctl forget-group` does. If the group has
 // formed, the node never forms it again, and can only join as a new member. The deletion is
 // durable when this returns.
 //
 // A group that has formed requires 1 as `force`; otherwise pass 0. That can lose acknowledged
-// writes: use it only if the node was removed from the group, or the group was recovered without
-// it.
+// writes: use it only if the node was removed from the group.
 int32_t libraft_stopped_forget_group(const libraft_node_options *options, uint64_t group_id,
                                      int32_t force, libraft_error **error);
 
@@ -403,20 +426,23 @@ int32_t libraft_stopped_forget_group(const libraft_node_options *options, uint64
 int32_t libraft_stopped_inspect(const libraft_node_options *options,
                                 const struct libraft_stopped_node **node, libraft_error **error);
 
+// Describes a stopped node for libraft_stopped_plan, as `raftctl recover inventory` does. It
+// writes nothing. `*inventory` is the text of a file; free it with libraft_free.
+int32_t libraft_stopped_inventory(const libraft_node_options *options, const char **inventory,
+                                  libraft_error **error);
+
 // Lets a stopped node start although its directory has a `mark`, as `raftctl lift-mark --force`
 // does. This can lose acknowledged writes, unless the member that caused the mark was wrong.
 int32_t libraft_stopped_lift_mark(const libraft_node_options *options, libraft_error **error);
 
-// Makes a stopped node the only member of a group that has permanently lost its majority, as
-// `raftctl recover` does. The change is durable when this returns.
+// Plans the recovery from a lost majority, as `raftctl recover plan` does. It takes the
+// inventories of all surviving nodes and the ids of the `lost` ones, and touches no directory.
+// `*plan` is the text of a file; free it with libraft_free.
 //
-// This can lose acknowledged writes: those that only other members have. It asks no question, so
-// show the operator the result of libraft_stopped_inspect first. Recover one node only: the one
-// with the highest `last_term`, and among those the highest `last_index`. The others are refused
-// until they have forgotten the group and were added again. A mark is lifted once every group of
-// the directory is recovered or forgotten.
-int32_t libraft_stopped_recover(const libraft_node_options *options, uint64_t group_id,
-                                libraft_error **error);
+// Fails with LIBRAFT_ERR_UNKNOWN_MEMBER if a member has no inventory and is not named as lost.
+int32_t libraft_stopped_plan(const char *const *inventories, size_t inventories_count,
+                             const uint64_t *lost, size_t lost_count, const char **plan,
+                             libraft_error **error);
 
 // Reads and checks every entry of a stopped node, and every snapshot in its snapshot directory, as
 // `raftctl verify` does. It writes nothing. Fails with LIBRAFT_ERR_CORRUPTED, whose message has a

@@ -7,6 +7,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::catalog::CatalogCommand;
+use crate::restore::Restore;
 use crate::store::StoreCommand;
 
 /// Inspects and repairs libraft nodes, and benchmarks a host.
@@ -74,7 +75,7 @@ pub struct StoppedTarget {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Show the node and its groups
+    /// Show the node and its groups, with their last backups and the usage of stores
     ///
     /// More than 16 groups are summed up, and only some that have a problem are listed. With --json
     /// all are listed.
@@ -113,7 +114,10 @@ pub enum Command {
     /// On a node with several groups and without --group, shows in how many of them each node votes
     /// and leads.
     Members(GroupTarget),
-    /// Show the node and its groups again and again, until Ctrl-C
+    /// Show the status with rates and latencies, again and again until Ctrl-C
+    ///
+    /// Rates cover the last refresh interval, and latencies the last ten. Calls are those that were
+    /// made on this node, and one in 64 is timed.
     Top {
         #[command(flatten)]
         target: Target,
@@ -219,28 +223,40 @@ pub enum Command {
         #[arg(long)]
         yes: bool,
     },
-    /// Take a snapshot of the node's state, or manage the backups in an archive
-    #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-    Snapshot {
-        #[command(subcommand)]
-        command: Option<ManagedSnapshot>,
-        /// The data directory of the node
-        #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
-        directory: Option<PathBuf>,
-        /// The id of the group; needed if the node runs several
-        #[arg(short, long, value_name = "ID")]
-        group: Option<u64>,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Back up the state of a running group; only changed data is written
-    #[command(after_help = "Example:\n  raftctl backup /mnt/backups")]
+    /// Take a snapshot of the node's state
+    Snapshot(GroupTarget),
+    /// Back up a running group, or all groups; only changed data is written
+    #[command(after_help = "Examples:\n  raftctl backup --all\n  raftctl backup /mnt/backups")]
     Backup {
         #[command(flatten)]
         group: GroupTarget,
-        /// A directory that the node can write to
-        archive: PathBuf,
+        /// Every group of the cluster, also those of other nodes. A catalog needs no backup
+        #[arg(long, conflicts_with = "group")]
+        all: bool,
+        /// A directory that the node can write to, in place of the group's `backup_to`
+        archive: Option<PathBuf>,
+    },
+    /// List, verify or remove the backups in an archive
+    #[command(subcommand)]
+    Backups(crate::backups::BackupsCommand),
+    /// Bring groups back from their backups
+    ///
+    /// Start the application on all initial members, with empty data directories, and run this on
+    /// one of them. The nodes read the backups from their `backup_to`. A group that exists is never
+    /// changed, so repeat the command to continue it. A catalog spreads its groups over its nodes:
+    /// add its learners first.
+    #[command(after_help = "Examples:
+  raftctl restore                                  the newest backup
+  raftctl restore --all                            that of every group
+  raftctl restore --before '2027-01-31 12:00:00'   the last one before a mistake")]
+    Restore(Restore),
+    /// Let a group that waits for a restore, or for its archive, begin without data
+    StartEmpty {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
     },
     /// Print the node's metrics in the Prometheus format
     Metrics(Target),
@@ -258,19 +274,14 @@ pub enum Command {
     Inspect(StoppedTarget),
     /// Read all entries and snapshots of a stopped node, and report any damage
     Verify(StoppedTarget),
-    /// Make a stopped node the only member of a group that has permanently lost its majority
+    /// Continue after the permanent loss of a majority, of any number of groups or of the catalog
+    ///
+    /// Stop all surviving nodes. If there is only one, run `raftctl recover --lost 2,3` on it.
+    /// Otherwise take an `inventory` of each, make a `plan` from those, and `apply` it on each.
+    /// Then start them.
     ///
     /// Shows what may be lost, and asks for confirmation before it changes anything.
-    Recover {
-        #[command(flatten)]
-        target: StoppedTarget,
-        /// The id of the group; needed if the node holds several
-        #[arg(short, long, value_name = "ID")]
-        group: Option<u64>,
-        /// Do not ask for confirmation
-        #[arg(long)]
-        yes: bool,
-    },
+    Recover(crate::recover::Recover),
     /// Delete a group's data from a stopped node
     ///
     /// If the group has formed, this data directory never forms or restores it again: it can only
@@ -350,41 +361,6 @@ pub struct Replacement {
     /// How many groups are changed at a time
     #[arg(long, default_value_t = 8, value_name = "GROUPS", value_parser = clap::value_parser!(u8).range(1..=16))]
     pub concurrency: u8,
-}
-
-/// Manages the backups in a directory. No running node is needed.
-#[derive(Subcommand)]
-pub enum ManagedSnapshot {
-    /// Show the backups in an archive
-    List {
-        archive: PathBuf,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Read all backups, and report any damage
-    Verify {
-        archive: PathBuf,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Free the space that no backup needs any more
-    Prune {
-        archive: PathBuf,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Remove the backup of a group at an index
-    Remove {
-        archive: PathBuf,
-        group: u64,
-        index: u64,
-        /// The backup's formation, as `list` shows it; needed if several have a backup at the index
-        #[arg(long, value_name = "UUID")]
-        formation: Option<libraft::Uuid>,
-    },
 }
 
 #[derive(Args)]

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use libraft::os::file::write_all_at;
 use serde_json::json;
 
+use crate::failure::Verdict;
 use crate::os::{file_system, write_cache};
 use crate::Outcome;
 
@@ -77,7 +78,7 @@ pub fn check(directory: &Path, is_json: bool) -> Outcome<()> {
     }
     match problems.len() {
         0 => Ok(()),
-        _ => Err(format!("{} is not fit for a log", directory.display()).into()),
+        _ => Err(Verdict(format!("{} is not fit for a log", directory.display())).into()),
     }
 }
 

@@ -9,20 +9,27 @@ use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 
-use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
+use arguments::{Arguments, Command};
+pub use text::utc;
 use timeout::Timeout;
 
 mod all_groups;
 mod arguments;
 mod ask;
+mod backup;
+mod backups;
 #[cfg(target_os = "linux")]
 mod bench;
 mod catalog;
 mod disk;
+mod failure;
+mod help;
 mod members;
+mod metrics;
 mod os;
+mod recover;
 mod replace;
-mod snapshot;
+mod restore;
 mod status;
 mod stopped;
 mod store;
@@ -52,7 +59,14 @@ fn own_program() -> std::io::Result<PathBuf> {
 /// Runs a command line, whose first word is the program's name. Call it before any other thread
 /// runs. It may exit the process.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let Arguments { command, timeout } = Arguments::parse_from(arguments);
+    let words: Vec<OsString> = arguments.into_iter().collect();
+    failure::choose_format(&words);
+    let Arguments { command, timeout } =
+        Arguments::try_parse_from(&words).unwrap_or_else(|error| {
+            // Only now, since rendering the sections would slow down every command.
+            let with_sections = help::with_sections().try_get_matches_from(&words).err();
+            failure::exit_with_usage(&with_sections.unwrap_or(error))
+        });
     // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its
     // own, and must be able to report their errors.
     if !matches!(command, Command::Bench(_)) {
@@ -61,7 +75,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     match run(command, timeout) {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("raftctl: {error}");
+            failure::report(&*error);
             ExitCode::FAILURE
         }
     }
@@ -93,19 +107,17 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::Drain(target) => all_groups::drain(&target, timeout),
         Command::Undrain(target) => all_groups::undrain(&target),
         Command::Skip { group, index, yes } => members::skip(&group, index, yes),
-        Command::Backup { group, archive } => snapshot::back_up(&group, &archive),
-        Command::Snapshot { command: Some(command), .. } => manage(command),
-        Command::Snapshot { directory: Some(directory), group, json, .. } => {
-            snapshot::take(&GroupTarget { target: Target { directory, json }, group })
-        }
-        Command::Snapshot { .. } => {
-            Err("name the data directory of the node with --directory".into())
-        }
+        Command::Snapshot(group) => backup::snapshot(&group),
+        Command::Backup { group, all: false, archive } => backup::one(&group, archive.as_deref()),
+        Command::Backup { group, archive, .. } => backup::all(&group.target, archive.as_deref()),
+        Command::Backups(command) => backups::run(command),
+        Command::Restore(arguments) => restore::restore(&arguments),
+        Command::StartEmpty { group, yes } => restore::start_empty(&group, yes),
         Command::Metrics(target) => status::metrics(&target),
         Command::Events { target, follow } => status::events(&target, follow),
         Command::Inspect(target) => stopped::inspect(&target),
         Command::Verify(target) => stopped::verify(&target),
-        Command::Recover { target, group, yes } => stopped::recover(&target, group, yes),
+        Command::Recover(arguments) => recover::run(arguments),
         Command::ForgetGroup { target, group, force } => stopped::forget(&target, group, force),
         Command::LiftMark { target, force } => stopped::lift_mark(&target, force),
         Command::CheckDisk { directory, json } => disk::check(&directory, json),
@@ -131,15 +143,4 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         }
     }?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn manage(command: ManagedSnapshot) -> Outcome<()> {
-    match command {
-        ManagedSnapshot::List { archive, json } => snapshot::list(&archive, json),
-        ManagedSnapshot::Verify { archive, json } => snapshot::verify(&archive, json),
-        ManagedSnapshot::Prune { archive, json } => snapshot::prune(&archive, json),
-        ManagedSnapshot::Remove { archive, group, index, formation } => {
-            snapshot::remove(&archive, group, formation, index)
-        }
-    }
 }

@@ -79,8 +79,8 @@ pub fn print(group: &Value) {
         let mut row = vec![
             member["node_id"].to_string(),
             match text(&member["problem"]) {
-                "" => text(&member["role"]).to_string(),
-                _ => format!("{}*", text(&member["role"])),
+                "" => role_of(member).to_string(),
+                _ => format!("{}*", role_of(member)),
             },
             behind(&member["match_index"]),
             behind(&member["applied_index"]),
@@ -224,6 +224,18 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     change(group, &steps, &format!("node {new} has taken the place of node {old}"))
 }
 
+/// Whether a member votes, or is to get its vote back after a recovery.
+pub fn has_voters_place(member: &Value) -> bool {
+    member["role"] != "learner" || member["awaits_vote"] == true
+}
+
+fn role_of(member: &Value) -> &str {
+    match member["awaits_vote"] == true {
+        true => "returning",
+        false => text(&member["role"]),
+    }
+}
+
 /// The change that replaces a voter of the group that was `found`.
 pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<[Change; 2]> {
     let of_node: Vec<_> =
@@ -245,12 +257,12 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<
             return Err(format!("node {old} has two members, and the later one votes already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`{otherwise}. If the node was emptied again, run the first command, and then repeat this one").into());
         }
     }
-    let leaving = of_node.iter().find(|member| member["role"] != "learner").or(of_node.first());
+    let leaving = of_node.iter().find(|member| has_voters_place(member)).or(of_node.first());
     let leaving = leaving.ok_or_else(|| match found["status"]["leader"].is_null() {
         true => "this node knows no leader of the group: `raftctl health` says why. Run the command on a healthy member".to_string(),
         false => format!("node {old} is not a member of the group"),
     })?;
-    if leaving["role"] == "learner" {
+    if !has_voters_place(leaving) {
         let add = format!("`raftctl add {new} {address} --learner`");
         let steps = match old == new {
             true => format!("`raftctl remove {old}`, and then {add}, if its directory was emptied or has forgotten the group. Otherwise `raftctl promote {old}` gives it a vote"),

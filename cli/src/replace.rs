@@ -19,7 +19,7 @@ use serde_json::{json, Value};
 use crate::arguments::{GroupTarget, Replacement};
 use crate::ask::{ask_leader, each_group, runs_several_groups, NodeError};
 use crate::catalog::{is_on, Catalog};
-use crate::members::{self, incarnation_of, members_of, replacement, submit};
+use crate::members::{self, has_voters_place, incarnation_of, members_of, replacement, submit};
 use crate::text::{number, some_of, text};
 use crate::Outcome;
 
@@ -345,5 +345,5 @@ fn member(group: &Value, node_id: u64) -> Option<&Value> {
 }
 
 fn votes(group: &Value, node_id: u64) -> bool {
-    members_of(group).iter().any(|it| it["node_id"] == node_id && it["role"] != "learner")
+    members_of(group).iter().any(|it| it["node_id"] == node_id && has_voters_place(it))
 }

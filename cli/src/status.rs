@@ -1,5 +1,6 @@
 //! `raftctl status`, `ready`, `health`, `metrics` and `events`.
 
+use std::cmp::Reverse;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -10,7 +11,8 @@ use serde_json::{json, Value};
 use crate::arguments::Target;
 use crate::ask::{ask, ask_in, ask_leader, group_count, session, summary, variant, whole_status};
 use crate::members;
-use crate::text::{number, print_table, size, text, utc};
+use crate::metrics::Metrics;
+use crate::text::{age, number, print_table, size, text, utc};
 use crate::Outcome;
 
 /// The total time limit for querying leaders. A node may have thousands of groups.
@@ -18,6 +20,9 @@ const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// How many problems are printed without `--all`.
 const PROBLEMS_MAX: usize = 20;
+
+/// How many stores are printed without `--all`.
+const STORES_MAX: usize = 16;
 
 fn status_of(target: &Target, all: bool) -> Outcome<Value> {
     match all {
@@ -27,14 +32,16 @@ fn status_of(target: &Target, all: bool) -> Outcome<Value> {
 }
 
 pub fn show(target: &Target, all: bool) -> Outcome<()> {
-    let status = status_of(target, all || target.json)?;
+    let mut status = status_of(target, all || target.json)?;
+    status["stores"] = stores(&Metrics::of(&target.directory)?);
     if target.json {
         println!("{status}");
         return Ok(());
     }
-    print(&status, all);
-    for group in leader_views(&target.directory, groups(&status)) {
-        for line in members::remarks(&group) {
+    let views: Vec<Value> = leader_views(&target.directory, groups(&status)).collect();
+    print(&status, &views, all);
+    for group in &views {
+        for line in members::remarks(group) {
             println!("* group {}: {line}", group["status"]["group_id"]);
         }
     }
@@ -57,9 +64,12 @@ pub fn leader_views<'a>(
     })
 }
 
-pub fn print(status: &Value, all: bool) {
+/// `views` are the listed groups as their leaders see them.
+pub fn print(status: &Value, views: &[Value], all: bool) {
     print_node(status);
     print_groups(status);
+    print_backups(status, views);
+    print_stores(status, all);
     for problem in problem_lines(status, all) {
         println!("! {problem}");
     }
@@ -138,6 +148,67 @@ fn print_groups(status: &Value) {
         for line in levels.into_iter().chain(members::pending_upgrades(group)) {
             println!("group {}: {line}", group["status"]["group_id"]);
         }
+    }
+}
+
+fn print_backups(status: &Value, views: &[Value]) {
+    let counts = &status["counts"];
+    if !lists_all(status) && number(&counts["backed_up"]) > 0 {
+        println!(
+            "backups of the {} groups that are led here: the oldest was current {} ago; {} failed",
+            counts["backed_up"],
+            age(number(&counts["backup_age_ms_max"]) / 1000),
+            counts["backup_failed"]
+        );
+    }
+    for view in views.iter().filter(|view| number(&view["backup_interval_ms"]) > 0) {
+        let group = &view["status"];
+        let ago = age(number(&group["backup_age_ms"]) / 1000);
+        let last = match number(&group["backup_index"]) {
+            _ if group["role"] != "leader" => "only a leader knows the last backup".to_string(),
+            0 => format!("no backup is known to its leader, which has led for {ago}"),
+            index => format!("the last backup has index {index}, and was current {ago} ago"),
+        };
+        let failure = group["backup_failure"]["message"].as_str();
+        let failure =
+            failure.map_or(String::new(), |it| format!("; the last attempt failed: {it}"));
+        println!("group {}: {last}{failure}", group["group_id"]);
+    }
+}
+
+/// The usage of each store on the node, the fullest first.
+pub fn stores(metrics: &Metrics) -> Value {
+    let usage = |group_id: u64| {
+        let mut store = json!({ "group_id": group_id });
+        for name in ["keys", "used_bytes", "history_bytes", "quota_bytes"] {
+            store[name] = (metrics.sum(&format!("store_{name}"), Some(group_id)) as u64).into();
+        }
+        store
+    };
+    let mut stores: Vec<Value> = metrics.groups("store_keys").into_iter().map(usage).collect();
+    stores.sort_by_key(|store| Reverse(used_percent(store)));
+    stores.into()
+}
+
+fn used_percent(store: &Value) -> u64 {
+    number(&store["used_bytes"]).saturating_mul(100) / number(&store["quota_bytes"]).max(1)
+}
+
+fn print_stores(status: &Value, all: bool) {
+    let stores = status["stores"].as_array().map_or(&[][..], |stores| stores);
+    for store in stores.iter().take(if all { stores.len() } else { STORES_MAX }) {
+        let [used, quota, history] =
+            ["used_bytes", "quota_bytes", "history_bytes"].map(|name| size(number(&store[name])));
+        println!(
+            "group {}: the store has {} keys, and uses {used} of {quota} ({}%), including \
+             {history} of history",
+            store["group_id"],
+            store["keys"],
+            used_percent(store)
+        );
+    }
+    if !all && stores.len() > STORES_MAX {
+        println!("and {} stores that are not fuller: --all lists them", stores.len() - STORES_MAX);
     }
 }
 

@@ -1,5 +1,5 @@
-//! `raftctl inspect`, `verify`, `recover` and `forget-group`: work on the directory
-//! of a stopped node.
+//! `raftctl inspect`, `verify`, `forget-group` and `lift-mark`: work on the directory of a stopped
+//! node.
 
 use std::io::IsTerminal;
 
@@ -8,16 +8,17 @@ use libraft::NodeOptions;
 use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
+use crate::failure::Verdict;
 use crate::os::become_owner_of;
-use crate::text::{confirm, explain, print_table, shown, size, some_of};
+use crate::text::{explain, print_table, shown, size};
 use crate::Outcome;
 
-fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
+pub fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
     become_owner_of(&target.directory.join("identity"))?;
     Ok(StoppedNode::open(&options(target))?)
 }
 
-fn open_for_reading(target: &StoppedTarget) -> Outcome<ReadOnlyNode> {
+pub fn open_for_reading(target: &StoppedTarget) -> Outcome<ReadOnlyNode> {
     Ok(ReadOnlyNode::open(&options(target))?)
 }
 
@@ -183,88 +184,9 @@ pub fn verify(target: &StoppedTarget) -> Outcome<()> {
             println!("{} of entries and snapshots were read, and {what} is damaged", size(bytes));
             Ok(())
         }
-        1 => Err("one part is damaged".into()),
-        count => Err(format!("{count} parts are damaged").into()),
+        1 => Err(Verdict("one part is damaged".into()).into()),
+        count => Err(Verdict(format!("{count} parts are damaged")).into()),
     }
-}
-
-pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outcome<()> {
-    let mut node = open(target)?;
-    let (node_id, groups) = (node.identity().node_id, node.groups()?);
-    let group = match (group_id, &groups[..]) {
-        (None, [only]) => only,
-        (None, []) => return Err("the node holds no group".into()),
-        (None, all) => {
-            let ids: Vec<u64> = all.iter().map(|group| group.group_id).collect();
-            let ids = some_of(&ids);
-            return Err(format!("the node holds the groups {ids}: choose one with --group").into());
-        }
-        (Some(id), all) => all
-            .iter()
-            .find(|group| group.group_id == id)
-            .ok_or_else(|| format!("the node holds nothing of group {id}"))?,
-    };
-    let (group_id, position) = (group.group_id, position(group));
-    node.check_recoverable(group_id)?;
-    let say = |line: &str| explain(target.json, line);
-    say(&format!(
-        "group {group_id} had the voters {}. The log of node {node_id} ends at {position}.",
-        voters(group)
-    ));
-    say("");
-    say("Recover a group only if a majority of its voters is lost for good. Do it on one node only: the one whose log");
-    say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
-    if group.generation != 0 {
-        say(&format!("This replica has the generation {}. If `raftctl groups` lists another one, it is not that group's.", group.generation));
-    }
-    say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
-    say(match group.generation {
-        0 => "The others are refused until `raftctl forget-group` was run on them, and they were added again.",
-        _ => "The others are refused, and delete their replicas after `raftctl adopt`.",
-    });
-    if let Some(warning) = missing_snapshot(group) {
-        say(&warning);
-    }
-    if group.may_keep_skipped {
-        say("This log has a decision to skip an entry. The effect of that entry is lost, unless this node has no state without it:");
-        say("its on-disk state has the effect, or its log is compacted and only a snapshot with the effect is left.");
-        say("An effect that an earlier recovery has kept is lost only if that state is lost.");
-    }
-    if let Some(mark) = node.mark()? {
-        say(&format!(
-            "The directory is marked: {mark}. Its log may still be the longest: compare them."
-        ));
-        say("If it took part in an election since the rollback, it may lack earlier entries too: copy every directory first.");
-        say("If this is a copy and the original directory still exists, do not recover it: that would split the group.");
-        say("If this node joined a group after the copy was made, it has forgotten its votes there: do not start that group here");
-        say("before the node was removed from it.");
-    }
-    if !yes && !confirm(&position)? {
-        node.close()?;
-        return Err("nothing was changed".into());
-    }
-    node.recover(group_id)?;
-    let next = match &node.undecided_groups()?[..] {
-        [] if group.generation != 0 => format!(
-            "start it, and run `raftctl adopt {group_id}` on it. The group serves only after that. \
-             Then name all members with `raftctl set-members`"
-        ),
-        [] => "start it, and add others with `raftctl add`".to_string(),
-        undecided => format!(
-            "the directory stays marked until the groups {undecided:?} are recovered or forgotten \
-             too. Ask the other nodes, because this directory is outdated. If a group has a leader \
-             on another node, run `raftctl forget-group --force` for it here, even if this node \
-             is listed as its only voter. Otherwise delete nothing, and see \"When a directory is \
-             marked\" in docs/operations.md"
-        ),
-    };
-    node.close()?;
-    say(&format!("node {node_id} is the only member of group {group_id}: {next}"));
-    if target.json {
-        let (term, index) = (group.last_term, group.last_index);
-        println!("{}", json!({ "group_id": group_id, "last_term": term, "last_index": index }));
-    }
-    Ok(())
 }
 
 pub fn forget(target: &StoppedTarget, group_id: u64, force: bool) -> Outcome<()> {
@@ -282,7 +204,7 @@ pub fn lift_mark(target: &StoppedTarget, force: bool) -> Outcome<()> {
     let mut node = open(target)?;
     let mark = node.mark()?;
     if let Some(mark) = mark {
-        let risk = "If that is true, the node has forgotten votes and entries, and its groups can lose acknowledged writes";
+        let risk = "If that is true, the node lacks what its groups rely on, and they can lose acknowledged writes";
         explain(target.json, &format!("the directory is marked: {mark}. {risk}."));
         if !force {
             node.close()?;

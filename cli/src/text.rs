@@ -11,7 +11,7 @@ pub fn print_table(rows: &[Vec<String>]) {
     print!("{}", table(rows));
 }
 
-fn table(rows: &[Vec<String>]) -> String {
+pub fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.first().map_or(0, Vec::len);
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
     let width = |column| cells(column).map(|cell| cell.chars().count()).max().unwrap_or(0);
@@ -108,6 +108,16 @@ pub fn size(bytes: u64) -> String {
     }
 }
 
+/// A length of time, in the largest unit of which it has at least two.
+pub fn age(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..172_800 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
 /// The time as `2026-01-31 23:59:59`. The date is computed with Howard Hinnant's `civil_from_days`.
 pub fn utc(seconds: u64) -> String {
     if seconds == 0 {
@@ -126,6 +136,21 @@ pub fn utc(seconds: u64) -> String {
     format!("{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{:02}", second % 60)
 }
 
+/// The inverse of [`utc`]. It also takes RFC 3339 with `Z`, and a time without its seconds.
+pub fn parse_utc(time: &str) -> Result<u64, String> {
+    let mut wanted = time.trim_end_matches('Z').replace('T', " ");
+    if wanted.len() == "2027-01-31 23:59".len() {
+        wanted.push_str(":00");
+    }
+    // The texts are in the order of their times, up to the year 9999.
+    let (mut low, mut high) = (1, 253_402_300_799);
+    while low < high {
+        let middle = (low + high) / 2;
+        (low, high) = if utc(middle) < wanted { (middle + 1, high) } else { (low, middle) };
+    }
+    (utc(low) == wanted).then_some(low).ok_or("write a time in UTC as 2027-01-31 23:59:59".into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -135,6 +160,9 @@ mod tests {
         assert_eq!(utc(951_782_400), "2000-02-29 00:00:00");
         assert_eq!(utc(1_767_225_599), "2025-12-31 23:59:59");
         assert_eq!(utc(0), "not known");
+        assert_eq!(parse_utc("2025-12-31T23:59:59Z"), Ok(1_767_225_599));
+        assert_eq!(parse_utc("2000-02-29 00:00"), Ok(951_782_400));
+        assert!(parse_utc("2001-02-29 00:00:00").is_err() && parse_utc("yesterday").is_err());
     }
 
     #[test]

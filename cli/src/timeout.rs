@@ -5,13 +5,15 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
+use libraft::{Code, Error};
+
 use crate::all_groups::DRAIN_TIMEOUT;
 use crate::arguments::{Command, GroupTarget, Replacement, Target};
 use crate::catalog::CatalogCommand;
 use crate::members::of_group;
 use crate::store::StoreCommand;
 use crate::text::text;
-use crate::Outcome;
+use crate::{failure, Outcome};
 
 /// For commands that only query a node.
 pub const OF_QUESTIONS: Duration = Duration::from_secs(10);
@@ -40,8 +42,9 @@ impl Timeout {
         let (_running, ended) = mpsc::channel();
         thread::Builder::new().spawn(move || {
             if ended.recv_timeout(length) == Err(RecvTimeoutError::Timeout) {
-                let consequence = consequence();
-                eprintln!("raftctl: timed out after {} s{consequence}", length.as_secs_f64());
+                let message =
+                    format!("timed out after {} s{}", length.as_secs_f64(), consequence());
+                failure::report(&Error::unknown(Code::Timeout, message));
                 std::process::exit(1);
             }
         })?;
@@ -91,7 +94,9 @@ impl Timeout {
             }
             Command::Transfer { .. }
             | Command::Skip { .. }
-            | Command::Snapshot { command: None, .. }
+            | Command::Restore(_)
+            | Command::StartEmpty { .. }
+            | Command::Snapshot(_)
             | Command::OnStore(StoreCommand::Put { .. } | StoreCommand::Delete { .. })
             | Command::Backup { .. } => (None, ": the node may still do it"),
             _ => (None, ""),

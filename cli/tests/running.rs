@@ -266,6 +266,61 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
 }
 
 #[test]
+fn top_shows_the_rate_and_the_latency_of_calls_while_they_are_made() {
+    let cluster = Cluster::start("rates");
+    let figures = |json: &str| serde_json::from_str::<Value>(json).expect("JSON")["rates"].take();
+    let top = ["top", "--times", "1", "--seconds", "0.2"];
+    let as_json = || figures(&cluster.raftctl(1, &[&top[..], &["--json"]].concat()));
+    std::thread::scope(|scope| {
+        let watcher = scope.spawn(|| {
+            let timed = |rates: &Value| rates["groups"][0]["call_p99_ms"].as_f64() > Some(0.0);
+            std::iter::repeat_with(as_json).take(100).find(timed)
+        });
+        while !watcher.is_finished() {
+            cluster.members[0].1.propose(b"x").wait().expect("it is applied");
+        }
+        let rates = watcher.join().expect("it ends").expect("a call is timed");
+        for rate in [&rates["node"]["calls_per_second"], &rates["groups"][0]["commits_per_second"]]
+        {
+            assert!(rate.as_f64() > Some(0.0), "{rates}");
+        }
+    });
+    let idle = as_json();
+    assert!(
+        idle["node"]["calls_per_second"] == 0.0 && idle["node"]["call_p99_ms"].is_null(),
+        "{idle}"
+    );
+    let screen = without_numbers(&cluster.raftctl(1, &top));
+    assert!(screen.contains("CALLS/S") && screen.contains("\nall - # # - - -\n"), "{screen}");
+}
+
+#[test]
+fn status_on_any_member_shows_the_last_backup_and_why_the_next_has_failed() {
+    let mut cluster = Cluster::start("last-backup");
+    let archive = cluster.folder.join("archive");
+    let storage = libraft::DirectoryStorage::at(&archive).expect("it opens");
+    let options = GroupOptions {
+        backup_to: Some(Arc::new(storage)),
+        backup_interval_ms: 100,
+        ..GroupOptions::new(7)
+    };
+    for (node, group) in &mut cluster.members {
+        group.stop().wait().expect("it stops");
+        *group = node.start_group(options.clone(), Machine).expect("it starts");
+    }
+    let write =
+        || cluster.members[0].1.propose(b"x").timeout(TIMEOUT).wait().expect("it is applied");
+    let last = format!("group 7: the last backup has index {}, and was current ", write().index);
+    for node_id in 1..=3 {
+        cluster.until(node_id, &["status"], &last);
+    }
+    std::fs::rename(&archive, cluster.folder.join("moved")).expect("it is moved");
+    std::fs::write(&archive, "no folder").expect("it is written");
+    write();
+    cluster.until(cluster.leader() % 3 + 1, &["status"], " ago; the last attempt failed: ");
+}
+
+#[test]
 fn a_change_that_cannot_be_right_is_refused_or_warned_of_with_its_cause() {
     let mut cluster = Cluster::start("causes");
     let address =
@@ -416,40 +471,27 @@ fn every_command_gives_up_on_a_node_that_does_not_answer() {
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(said.starts_with("raftctl: timed out after 0.1 s"), "{command}: {said}");
         assert_eq!(output.status.code(), Some(1));
+        let json = raftctl.arg("--json").output().expect("it runs").stdout;
+        let json: Value = serde_json::from_slice(&json).expect("it is JSON");
+        assert_eq!(json["error"]["code"], "TIMEOUT", "{command}");
     }
     std::fs::remove_dir_all(&folder).expect("it is removed");
 }
 
 #[test]
-fn a_group_that_lost_its_majority_continues_with_one_node() {
-    let mut cluster = Cluster::start("recovery");
+fn only_a_stopped_node_is_inspected_and_a_group_that_has_formed_is_forgotten_only_by_force() {
+    let mut cluster = Cluster::start("inspection");
+    assert!(cluster.refused(2, &["inspect"]).contains("is in use by"), "it runs");
     for (node, _) in cluster.members.drain(..) {
         node.close().wait().expect("it closes");
     }
     let shown = cluster.raftctl(2, &["inspect"]);
     assert!(shown.starts_with("node 2 of cluster 'orders', stopped\n"), "{shown}");
     assert!(shown.contains("1, 2, 3"), "{shown}");
-    assert!(cluster.raftctl(2, &["verify"]).ends_with("nothing is damaged\n"));
-    // The prompt gets no answer, so nothing changes.
-    assert!(cluster.refused(2, &["recover"]).ends_with("nothing was changed\n"));
-    let said = cluster.raftctl(2, &["recover", "--yes"]);
-    assert!(said.ends_with("start it, and add others with `raftctl add`\n"), "{said}");
-
-    let node = cluster.open(2);
-    cluster.join(node, &[]);
-    cluster.members[0].1.wait_ready(TIMEOUT).wait().expect("it needs nobody else");
-    assert_eq!(cluster.voters(2), [2]);
-    assert!(cluster.refused(2, &["inspect"]).contains("is in use by"), "it runs");
-
-    // Another survivor still holds the old group, which it must forget.
-    let refused = cluster.refused(3, &["forget-group", "7"]);
+    let refused = cluster.refused(2, &["forget-group", "7"]);
     assert!(refused.contains("repeat this with --force"), "{refused}");
-    cluster.raftctl(3, &["forget-group", "7", "--force"]);
-    let node = cluster.open(3);
-    let address = node.status().expect("it is open").address;
-    cluster.join(node, &[]);
-    cluster.raftctl(2, &["add", "3", &address]);
-    assert_eq!(cluster.voters(2), [2, 3]);
+    cluster.raftctl(2, &["forget-group", "7", "--force"]);
+    assert!(cluster.raftctl(2, &["inspect"]).contains("it holds no group"));
 }
 
 /// Has a state of 16 MiB in which nothing repeats.
@@ -533,14 +575,40 @@ fn with_json_the_output_of_a_command_is_json_and_nothing_else() {
         json(&cluster, command);
     }
     let declined = cluster.run(1, &["skip", "--index", "1", "--json"]);
-    assert!(declined.stdout.is_empty(), "{declined:?}");
+    let declined: Value = serde_json::from_slice(&declined.stdout).expect("it is JSON");
+    assert_eq!(declined["error"]["message"], "nothing was changed");
     for (node, _) in cluster.members.drain(..) {
         node.close().wait().expect("it closes");
     }
     json(&cluster, "verify");
-    let last_index = json(&cluster, "inspect")["groups"][0]["last_index"].take();
-    assert_eq!(json(&cluster, "recover --yes")["last_index"], last_index);
+    json(&cluster, "inspect");
+    assert_eq!(json(&cluster, "recover --lost 2,3 --yes")["changed"], true);
     assert_eq!(json(&cluster, "forget-group 7 --force")["group_id"], 7);
+}
+
+#[test]
+fn with_json_an_error_is_json_too() {
+    let cluster = Cluster::start("json-errors");
+    for (node_id, command, code, exit_code) in [
+        (1, "members --group 8", "GROUP_NOT_FOUND", 1),
+        (1, "add", "INVALID_ARGUMENT", 2),
+        (1, "status --no-such-option", "INVALID_ARGUMENT", 2),
+        (1, "add 4 127.0.0.1:1", "UNREACHABLE", 1),
+        (4, "status", "NOT_FOUND", 1),
+        (4, "get key --group 7", "UNREACHABLE", 1),
+        (4, "groups", "UNREACHABLE", 1),
+    ] {
+        let output = cluster.run(node_id, &Vec::from_iter(command.split(' ').chain(["--json"])));
+        let printed = serde_json::from_slice::<Value>(&output.stdout);
+        let error = &printed.unwrap_or_else(|_| panic!("{command}: {output:?}"))["error"];
+        assert_eq!(
+            (error["code"].as_str(), output.status.code()),
+            (Some(code), Some(exit_code)),
+            "{command}: {error}"
+        );
+        let message = error["message"].as_str().expect("it has a message");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
+    }
 }
 
 #[test]
@@ -676,7 +744,7 @@ fn a_missing_snapshot_that_the_log_needs_is_reported_before_a_recovery() {
             std::fs::remove_file(path).expect("it is deleted");
         }
     }
-    for command in [&["verify"][..], &["inspect"], &["recover", "--group", "8", "--yes"]] {
+    for command in [&["verify"], &["inspect"]] {
         let said = cluster.raftctl(1, command);
         assert!(said.contains("! the log of group 8 begins at index"), "{command:?}: {said}");
         assert!(!said.contains("! the log of group 7"), "its log is complete: {said}");
@@ -684,7 +752,7 @@ fn a_missing_snapshot_that_the_log_needs_is_reported_before_a_recovery() {
 
     let mistyped = cluster.folder.join("mistyped");
     let folder = mistyped.to_str().expect("it is UTF-8");
-    cluster.refused(1, &["recover", "--group", "8", "--yes", "--log-directory", folder]);
+    cluster.refused(1, &["recover", "--lost", "2,3", "--yes", "--log-directory", folder]);
     assert!(!mistyped.exists());
 }
 
@@ -709,20 +777,6 @@ fn stopped_cluster(name: &str) -> Cluster {
 }
 
 #[test]
-fn each_recovery_of_the_same_copy_begins_a_history_of_its_own() {
-    let cluster = stopped_cluster("twice");
-    let (directory, copy) = (cluster.directory(1), cluster.directory(9));
-    assert!(Command::new("cp").arg("-a").args([&directory, &copy]).status().expect("cp").success());
-    let formations = [1, 9].map(|node_id| {
-        cluster.raftctl(node_id, &["recover", "--yes"]);
-        let inspected = cluster.raftctl(node_id, &["inspect", "--json"]);
-        serde_json::from_str::<Value>(&inspected).expect("it is JSON")["groups"][0]["formation"]
-            .clone()
-    });
-    assert!(formations[0].is_string() && formations[0] != formations[1], "{formations:?}");
-}
-
-#[test]
 fn inspect_and_verify_write_nothing_although_a_crash_has_left_files() {
     let cluster = stopped_cluster("untouched");
     let directory = cluster.directory(1);
@@ -739,6 +793,7 @@ fn inspect_and_verify_write_nothing_although_a_crash_has_left_files() {
     let before = state();
     assert!(cluster.raftctl(1, &["inspect"]).contains("1, 2, 3"));
     assert!(cluster.raftctl(1, &["verify"]).ends_with("nothing is damaged\n"));
+    cluster.raftctl(1, &["recover", "inventory"]);
     assert!(state() == before, "the directory has changed");
 }
 
@@ -762,9 +817,8 @@ fn a_repair_leaves_all_files_to_the_user_of_the_node() {
         std::os::unix::fs::chown(path, Some(owner), None).expect("it can be given away");
     }
     // That user may have no access to the parent folders, so the command starts in the directory.
-    for arguments in
-        [&["inspect"][..], &["verify"], &["recover", "--yes"], &["forget-group", "7", "--force"]]
-    {
+    let recover = ["recover", "--lost", "2,3", "--yes"];
+    for arguments in [&["inspect"][..], &["verify"], &recover, &["forget-group", "7", "--force"]] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
         command.args(arguments).env("LIBRAFT_DIRECTORY", "/proc/self/cwd").current_dir(&directory);
         let output = command.output().expect("raftctl runs");

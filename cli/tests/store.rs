@@ -118,7 +118,18 @@ fn an_operator_can_delete_from_a_full_store_and_raise_its_quota() {
     assert_eq!(site.run(&["delete", "0"]).0, 0);
     assert!(site.run(&["store", "--quota-bytes", "80000"]).1.contains("7 keys, 0 leases"));
     assert_eq!(put(number).0, 0);
-    assert!(site.run(&["metrics"]).1.contains("libraft_store_quota_bytes{group=\"7\"} 80000\n"));
+    let status = site.run(&["status"]).1;
+    assert!(
+        status.contains("group 7: the store has 8 keys, and uses 0.0 MiB of 0.1 MiB ("),
+        "{status}"
+    );
+    let [status, store] = ["status", "store"].map(|it| site.run(&[it, "--json"]).1);
+    let [status, store] = [status, store].map(|it| serde_json::from_str::<Value>(&it).unwrap());
+    assert_eq!(status["stores"][0]["used_bytes"], store["used_bytes"]);
+    assert!(site
+        .run(&["metrics"])
+        .1
+        .contains("libraft_store_quota_bytes{cluster=\"shop\",group=\"7\"} 80000\n"));
 }
 
 #[test]

@@ -10,7 +10,8 @@ use libraft::{Node, NodeOptions};
 use support::log::{lines, write_down};
 use support::membership::waiting;
 use support::{
-    cluster, eventually, node_options, propose, recorder, reopen, Behaviour, Folder, Member,
+    cluster, eventually, freeze, node_options, propose, recorder, reopen, status, transfer,
+    Behaviour, Folder, Member,
 };
 
 /// Waits until at least `count` lines contain all these words. Returns those lines.
@@ -43,8 +44,10 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
     propose(&members[0].group, "x").unwrap();
     wait_for(&["INFO the node is open"], 3);
-    wait_for(&["INFO this node leads the group", "group=1"], 1);
-    wait_for(&["INFO the group has a new leader", "group=1"], 2);
+    let term = format!("term={}", members[0].group.status().unwrap().term);
+    wait_for(&["INFO this node starts an election", "since the replica has started"], 1);
+    wait_for(&["INFO this node leads the group", "group=1", &term], 1);
+    wait_for(&["INFO the group has a new leader", "group=1", &term], 2);
 
     // An operator sends a change to a follower, which forwards it.
     let leading = support::leader(&members) as u64 + 1;
@@ -59,6 +62,11 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
             1,
         );
     }
+
+    // Each election has its term and its reason.
+    let term = format!("term={} ", status(&members[leading as usize - 1].group).term + 1);
+    transfer(&members[leading as usize - 1].group, follower).unwrap();
+    wait_for(&["INFO this node starts an election", &term, "the leader has handed over"], 1);
 
     // An unauthenticated client exceeds the limit of pending handshakes by one. The
     // oldest is dropped.
@@ -94,4 +102,14 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     let lost = wait_for(&["WARN the group has no leader", "but advertises"], 2);
     assert_eq!(lost.len(), 2, "{lost:#?}");
     assert!(lines().len() < 60, "too much to read: {:#?}", lines());
+
+    // A leader hangs.
+    let folder = Folder::new();
+    folder.expect_elections();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    propose(&members[0].group, "x").unwrap();
+    let silent = ["INFO this node starts an election", "the leader was silent"];
+    let before = wait_for(&silent, 0).len();
+    let _frozen = freeze(&members[support::leader(&members)].node);
+    wait_for(&silent, before + 1);
 }

@@ -81,7 +81,9 @@
 
 #include <csignal>
 #include <cstring>
+#include <fstream>
 #include <iostream>
+#include <iterator>
 #include <libraft/experimental.hpp>
 #include <stdexcept>
 #include <string>
@@ -159,7 +161,7 @@ struct Settings {
   libraft::NodeOptions node;
   libraft::GroupOptions group;
   kv::StoreOptions store;
-  std::string directory, archive, restore_from, stopped_command, confirmation;
+  std::string directory, archive, restore_from, stopped_command, confirmation, plan;
   std::uint64_t clients_port = 0, backup_seconds = 0, stopped_group = 1;
 };
 
@@ -181,7 +183,9 @@ const char *const usage =
     "    --retained-entries N  keeps N entries for members that lag a little (10000)\n"
     "    --segment-bytes N     the size of a file of the journal (64 MiB)\n"
     "    --segments N          above N files, the journal moves its oldest entries to RocksDB (8)\n"
-    "    --stopped COMMAND     instead of running: inspect, verify, recover, forget-group, lift-mark\n"
+    "    --stopped COMMAND     instead of running: inspect, verify, inventory, apply, forget-group,\n"
+    "                          or lift-mark. See docs/recovery.md for inventory and apply\n"
+    "    --plan FILE           for apply: the output of raftctl recover plan\n"
     "    --group N             for recover and forget-group: a region (1), or the catalog (1000000)\n"
     "    --confirm yes         for the last three commands, which can lose data: see docs/operations.md\n"
     "    --confirm force       for forget-group --force\n";
@@ -200,6 +204,7 @@ Settings read_settings(int argc, char **argv) {
       {"--restore-from", &settings.restore_from},
       {"--stopped", &settings.stopped_command},
       {"--confirm", &settings.confirmation},
+      {"--plan", &settings.plan},
       {"--archive", &settings.archive}};
   const std::pair<const char *, std::uint64_t *> numbers[] = {
       {"--node", &settings.node.node_id},
@@ -253,7 +258,7 @@ Settings read_settings(int argc, char **argv) {
 std::shared_ptr<kv::RocksCheckpoint> open_checkpoint(const Settings &settings) {
   using Access = kv::RocksCheckpoint::Access;
   const std::string &command = settings.stopped_command, path = settings.directory + "/checkpoint";
-  if (command == "inspect" || command == "verify")
+  if (command == "inspect" || command == "verify" || command == "inventory")
     return std::make_shared<kv::RocksCheckpoint>(path, Access::read);
   // RocksDB creates files whenever it opens, and the node could not read those of another user.
   if (struct stat found; stat(path.c_str(), &found) == 0 && found.st_uid != geteuid())
@@ -284,17 +289,28 @@ void inspect(const libraft::NodeOptions &options) {
 Result<void> run_stopped(const Settings &settings) {
   const std::string &command = settings.stopped_command;
   if (command == "verify") return stopped::verify(settings.node);
+  if (command == "inventory") {
+    std::cout << stopped::inventory(settings.node).value();
+    return {};
+  }
   inspect(settings.node);
   if (command == "inspect") return {};
-  if (command != "recover" && command != "forget-group" && command != "lift-mark")
+  std::string plan;
+  if (command == "apply") {
+    std::ifstream file(settings.plan);
+    if (!file) throw std::invalid_argument("cannot read the --plan " + settings.plan);
+    plan.assign(std::istreambuf_iterator<char>(file), {});
+    std::cout << stopped::describe_plan(plan).value() << "\n";
+  } else if (command != "forget-group" && command != "lift-mark") {
     throw std::invalid_argument("there is no command " + command);
+  }
   const bool is_forced = settings.confirmation == "force";
   if (settings.confirmation != "yes" && !is_forced)
     throw std::invalid_argument(command + " can lose acknowledged writes, so nothing was changed: " +
                                 "read docs/operations.md, then repeat this with --confirm yes, " +
                                 "or with --confirm force where that page says --force");
   const std::uint64_t group_id = settings.stopped_group;
-  if (command == "recover") return stopped::recover(settings.node, group_id);
+  if (command == "apply") return stopped::apply(settings.node, plan);
   if (command == "lift-mark") return stopped::lift_mark(settings.node);
   return stopped::forget_group(settings.node, group_id, is_forced);
 }
@@ -333,7 +349,7 @@ int main(int argc, char **argv) try {
       libraft::experimental::make_extension(open_checkpoint(settings)).value()};
   if (!settings.stopped_command.empty()) {
     run_stopped(settings).value();
-    std::cout << settings.stopped_command << ": done\n";
+    if (settings.stopped_command != "inventory") std::cout << settings.stopped_command << ": done\n";
     return 0;
   }
 

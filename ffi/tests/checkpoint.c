@@ -116,18 +116,29 @@ static void a_stopped_node_is_inspected_and_repaired_with_its_store(void) {
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_stopped_verify(NULL, &failure));
   OK(libraft_stopped_verify(&options, &failure));
   OK(libraft_stopped_lift_mark(&options, &failure));
-  OK(libraft_stopped_recover(&options, 1, &failure));
+
+  const char *inventory = NULL, *plan = NULL, *description = NULL;
+  OK(libraft_stopped_inventory(&options, &inventory, &failure));
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_stopped_plan(NULL, 1, NULL, 0, &plan, &failure));
+  OK(libraft_stopped_plan(&inventory, 1, NULL, 0, &plan, &failure));
+  OK(libraft_stopped_describe_plan(plan, &description, &failure));
+  CHECK(strstr(description, "tests") != NULL);
+  OK(libraft_stopped_apply(&options, plan, &failure));
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_stopped_apply(&options, inventory, &failure));
+  libraft_free(inventory);
+  libraft_free(plan);
+  libraft_free(description);
 
   OK(libraft_stopped_inspect(&options, &node, &failure));
   CHECK(strcmp(node->cluster, "tests") == 0 && node->mark[0] == 0 && node->groups_count == 1);
   const libraft_stopped_group *group = node->groups[0];
-  CHECK(group->group_id == 1 && group->recoveries == 1 && group->last_index >= 2);
+  CHECK(group->group_id == 1 && group->recoveries == 0 && group->last_index >= 2);
   CHECK(group->members_count == 1 && group->members[0]->node_id == 1);
   libraft_free(node);
 
   EXPECT(LIBRAFT_ERR_MEMBERSHIP_INVALID, libraft_stopped_forget_group(&options, 1, 0, &failure));
   OK(libraft_stopped_forget_group(&options, 1, 1, &failure));
-  EXPECT(LIBRAFT_ERR_GROUP_NOT_FOUND, libraft_stopped_recover(&options, 1, &failure));
+  EXPECT(LIBRAFT_ERR_GROUP_NOT_FOUND, libraft_stopped_forget_group(&options, 1, 1, &failure));
   CHECK_EQ(gate_passed(&s.destroyed), 0);
   libraft_extension_free(extension);
   gate_wait(&s.destroyed, 1);

@@ -91,12 +91,12 @@ static void a_backup_is_found_restored_and_removed(void) {
   OK(libraft_group_propose(w.group, "state", 5, NULL, NULL, &failure));
   GET(get_backup, &backup, libraft_group_backup, w.group, archive);
   close_world(&w);
-  uint64_t index = backup->index, removed = 0;
-  libraft_find_options older = {.size = sizeof older, .before_index = index};
+  CHECK(backup->voters == 1 && !backup->is_deleted);
+  libraft_find_options older = {.size = sizeof older, .before_seconds = backup->made_at_seconds - 1};
   GET(get_backup, &backup, libraft_find_backup, archive, 1, &older);
   CHECK(backup == NULL);
   GET(get_backup_list, &list, libraft_list_backups, archive);
-  CHECK(list->backups_count == 1 && list->backups[0]->backup->bytes == 5 && !list->problems_count);
+  CHECK(list->backups_count == 1 && list->backups[0]->bytes == 5 && !list->problems_count);
 
   w = (world){open_node(1, fresh_directory()), NULL, memory_new()};
   libraft_state_machine machine = memory_machine(w.memory);
@@ -108,9 +108,9 @@ static void a_backup_is_found_restored_and_removed(void) {
   CHECK_EQ(w.memory->length, 5);
   close_world(&w);
 
-  OK(libraft_remove_backup(archive, 1, index, NULL, NULL, &failure));
-  GET(get_number, &removed, libraft_prune_backups, archive);
-  CHECK_EQ(removed, 1);
+  OK(libraft_remove_backups(archive, "1", NULL, NULL, &failure));
+  GET(get_backup, &backup, libraft_find_backup, archive, 1, NULL);
+  CHECK(backup == NULL);
   libraft_storage_free(archive);
 }
 

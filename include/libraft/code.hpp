@@ -72,6 +72,9 @@ enum class Code : std::int32_t {
   /// This replica was removed from the group. If its node is added again, the replica resumes
   /// automatically.
   removed = LIBRAFT_ERR_REMOVED,
+  /// The group would begin empty, although the catalog's archive has backups of its id. An operator
+  /// must restore it, or start it empty.
+  backups_exist = LIBRAFT_ERR_BACKUPS_EXIST,
   /// A file could not be read or written.
   io = LIBRAFT_ERR_IO,
   /// The disk is full. Service resumes automatically when space is available.
@@ -207,9 +210,9 @@ enum class ProblemKind : std::int32_t {
   formation_refused = LIBRAFT_PROBLEM_FORMATION_REFUSED,
   /// The group already exists, without this data directory.
   not_joined = LIBRAFT_PROBLEM_NOT_JOINED,
-  /// This node is copying the backup that `restore_from` names.
+  /// This node reads the archive, to find or copy the state with which the group begins.
   fetching = LIBRAFT_PROBLEM_FETCHING,
-  /// The backup that `restore_from` names cannot be used.
+  /// The group cannot begin, because its archive or its backup cannot be used.
   backup_unavailable = LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE,
   /// This node waits to be added to the group by its leader.
   not_added = LIBRAFT_PROBLEM_NOT_ADDED,
@@ -219,6 +222,8 @@ enum class ProblemKind : std::int32_t {
   second_group = LIBRAFT_PROBLEM_SECOND_GROUP,
   /// Another formation of the group has replaced this replica, which keeps its data.
   superseded = LIBRAFT_PROBLEM_SUPERSEDED,
+  /// The group has backups, so it does not begin empty by itself.
+  awaits_restore = LIBRAFT_PROBLEM_AWAITS_RESTORE,
   /// The group has no leader that this node knows.
   no_leader = LIBRAFT_PROBLEM_NO_LEADER,
   /// The leader commits nothing.
@@ -251,8 +256,8 @@ enum class ProblemKind : std::int32_t {
   machine_lingers = LIBRAFT_PROBLEM_MACHINE_LINGERS,
   /// The catalog has not started the groups of this node yet.
   catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
-  /// The replica was recovered, and does not serve until the catalog has adopted it.
-  unadopted = LIBRAFT_PROBLEM_UNADOPTED,
+  /// The catalog lists groups of which no replica has survived.
+  groups_lost = LIBRAFT_PROBLEM_GROUPS_LOST,
   /// The catalog has given this node the group, but the program has started that id itself.
   id_in_use = LIBRAFT_PROBLEM_ID_IN_USE,
   /// This node holds a replica that the catalog has not given it, and has stopped it.

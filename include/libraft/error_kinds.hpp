@@ -62,7 +62,7 @@ class StateMachineError final : public Error {
 /// A disk, a data directory, a storage or the network needs an operator. The message says what to
 /// do, and `outcome` whether the call may have taken effect. Codes: Code::io, Code::corrupted,
 /// Code::directory_in_use, Code::wrong_identity, Code::newer_format, Code::permission_denied,
-/// Code::storage_failed, Code::address_in_use, Code::handshake_refused.
+/// Code::storage_failed, Code::address_in_use, Code::backups_exist, Code::handshake_refused.
 class OperationalError final : public Error {
  public:
   explicit OperationalError(Error error) : Error(std::move(error)) {}
@@ -140,6 +140,7 @@ class InternalError final : public Error {
     case Code::permission_denied:
     case Code::storage_failed:
     case Code::address_in_use:
+    case Code::backups_exist:
     case Code::handshake_refused:
       throw OperationalError(error);
     case Code::panicked:

@@ -23,6 +23,10 @@ struct GroupSpec {
   /// The version of its state machine from the first entry on. It rises later, as that of any
   /// group: see `machine_version` in `GroupOptions`.
   std::uint64_t machine_version{};
+  /// The name of a backup in the catalog's `backup_to`, with whose state the group begins. It may
+  /// be of another group id. The group has at least the backup's `machine_version`, and the
+  /// backup's `data` if it is given none. Without a name, the group begins empty.
+  std::string backup{};
 
   /// It points into this object.
   libraft_group_spec to_c() const noexcept {
@@ -31,6 +35,7 @@ struct GroupSpec {
     detail::lend(members, raw.members, raw.members_count);
     detail::lend(data, raw.data, raw.data_len);
     detail::lend(machine_version, raw.machine_version);
+    detail::lend(backup, raw.backup);
     return raw;
   }
 };
@@ -52,6 +57,9 @@ struct CatalogGroup {
   std::string problem{};
   /// The `data` with which it was created.
   std::string data{};
+  /// Whether a recovery has found no replica with its state. It then has no members, until it is
+  /// created again from a backup, or deleted.
+  bool lost{};
 
   static CatalogGroup from_c(const libraft_catalog_group &raw) {
     CatalogGroup record;
@@ -62,6 +70,7 @@ struct CatalogGroup {
     detail::copy(record.settled, raw.settled);
     detail::copy(record.problem, raw.problem);
     detail::copy(record.data, raw.data, raw.data_len);
+    detail::copy(record.lost, raw.lost);
     return record;
   }
 };

@@ -119,8 +119,6 @@ struct GroupOptions {
   /// A new group starts from a backup in this archive. Give all initial members the same backup.
   /// Ignored if the data directory already holds the group.
   SharedStorage restore_from{};
-  /// The index of the backup in `restore_from`. By default the newest one.
-  std::uint64_t restore_index{};
   /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
   /// backup. Give all members the same archive.
   SharedStorage backup_to{};
@@ -178,7 +176,6 @@ struct RawGroupOptions {
     raw.priority = options.priority;
     raw.member_text = or_null(options.member_text);
     raw.restore_from = options.restore_from.handle();
-    raw.restore_index = options.restore_index;
     raw.backup_to = options.backup_to.handle();
     raw.tuning = tuning.c_str();
   }

@@ -239,8 +239,7 @@ struct GroupStatus {
   /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
   /// since the member became the leader. Only the leader knows it; on other members it is 0.
   std::uint64_t backup_age_ms{};
-  /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
-  /// it.
+  /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
   std::optional<Error> backup_failure{};
   /// Whether this formation began with a restore or a recovery. An earlier formation may then have
   /// acknowledged entries that this one lacks. False until the replica knows its members.
@@ -362,40 +361,49 @@ struct Backup {
   std::uint64_t index{};
   /// The term of that entry.
   std::uint64_t term{};
+  /// The `data` with which a catalog has created the group.
+  std::string data{};
   /// The length of the state in bytes.
   std::uint64_t bytes{};
-  /// Bytes of the state that were written because the archive did not have them yet. 0 if nothing
-  /// was applied since an earlier backup; `backup` then returns that backup.
+  /// Bytes of the state that were written because its chain did not have them yet. 0 if nothing was
+  /// applied since an earlier backup; `backup` then returns that backup.
   std::uint64_t written_bytes{};
+  /// Identifies the backup in its archive.
+  std::string name{};
+  /// The folder of its chain: a full backup and its increments, which are removed together.
+  std::string chain{};
+  /// The name of the cluster.
+  std::string cluster{};
+  /// The formation of the group: see `GroupStatus`.
+  std::string formation{};
+  /// The group's generation; 0 unless a catalog has created it.
+  std::uint64_t generation{};
+  /// How many voters the group had.
+  std::uint64_t voters{};
+  /// The version of the state machine.
+  std::uint64_t machine_version{};
+  /// When it was made, in seconds since the Unix epoch; 0 if unknown.
+  std::uint64_t made_at_seconds{};
+  /// Whether a catalog has deleted this generation of the group since.
+  bool is_deleted{};
 
   static Backup from_c(const libraft_backup &raw) {
     Backup record;
     detail::copy(record.group_id, raw.group_id);
     detail::copy(record.index, raw.index);
     detail::copy(record.term, raw.term);
+    detail::copy(record.data, raw.data, raw.data_len);
     detail::copy(record.bytes, raw.bytes);
     detail::copy(record.written_bytes, raw.written_bytes);
-    return record;
-  }
-};
-
-/// A backup and its origin.
-struct ArchivedBackup {
-  /// The name of the cluster.
-  std::string cluster{};
-  /// The formation of the group: see `GroupStatus`.
-  std::string formation{};
-  /// When it was created, in seconds since the Unix epoch; 0 if unknown.
-  std::uint64_t made_at_seconds{};
-  /// Its group, index and size.
-  Backup backup{};
-
-  static ArchivedBackup from_c(const libraft_archived_backup &raw) {
-    ArchivedBackup record;
+    detail::copy(record.name, raw.name);
+    detail::copy(record.chain, raw.chain);
     detail::copy(record.cluster, raw.cluster);
     detail::copy(record.formation, raw.formation);
+    detail::copy(record.generation, raw.generation);
+    detail::copy(record.voters, raw.voters);
+    detail::copy(record.machine_version, raw.machine_version);
     detail::copy(record.made_at_seconds, raw.made_at_seconds);
-    detail::copy(record.backup, raw.backup);
+    detail::copy(record.is_deleted, raw.is_deleted);
     return record;
   }
 };
@@ -403,7 +411,7 @@ struct ArchivedBackup {
 /// What an archive holds.
 struct BackupList {
   /// The backups of all formations, by group and oldest first.
-  std::vector<ArchivedBackup> backups{};
+  std::vector<Backup> backups{};
   /// One sentence for each manifest that cannot be read.
   std::vector<std::string> problems{};
 
@@ -417,15 +425,16 @@ struct BackupList {
 
 /// Which backup to find.
 struct FindOptions {
-  /// Considers only backups whose index is below this. 0 means no limit.
-  std::uint64_t before_index{};
+  /// Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
+  /// means no limit.
+  std::uint64_t before_seconds{};
   /// Also reads the whole backup, and verifies the hash of each block.
   bool verify{};
 
   /// It points into this object.
   libraft_find_options to_c() const noexcept {
     auto raw = detail::sized<libraft_find_options>();
-    detail::lend(before_index, raw.before_index);
+    detail::lend(before_seconds, raw.before_seconds);
     detail::lend(verify, raw.verify);
     return raw;
   }

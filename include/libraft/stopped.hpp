@@ -108,26 +108,48 @@ inline Result<void> verify(const NodeOptions &options) {
   return detail::checked(libraft_stopped_verify, &given.raw);
 }
 
-/// Makes this node the only member of a group that has permanently lost its majority. Durable on
-/// return.
-///
-/// This can lose acknowledged writes: those that only other members have. It asks no question, so
-/// show the operator the result of `inspect` first. Recover one node only: the one with the highest
-/// `last_term`, and among those the highest `last_index`. The others are refused until they have
-/// forgotten the group and were added again. A mark is lifted once every group of the directory is
-/// recovered or forgotten.
-///
-/// Errors: Code::group_not_found; Code::membership_invalid if the node is not a member.
-inline Result<void> recover(const NodeOptions &options, std::uint64_t group_id) {
+/// Describes the directory for `plan`, as the text of a file. Writes nothing.
+inline Result<std::string> inventory(const NodeOptions &options) {
   const detail::RawNodeOptions given(options);
-  return detail::checked(libraft_stopped_recover, &given.raw, group_id);
+  return detail::fetched<std::string>(libraft_stopped_inventory, &given.raw);
+}
+
+/// Plans the recovery from a lost majority, from the inventories of all surviving nodes and the ids
+/// of the `lost` ones. Returns the text of a file, and touches no directory.
+///
+/// Errors: Code::unknown_member if a member has no inventory and is not named as lost.
+inline Result<std::string> plan(const std::vector<std::string> &inventories,
+                                const std::vector<std::uint64_t> &lost) {
+  std::vector<const char *> texts;
+  for (const std::string &text : inventories) texts.push_back(text.c_str());
+  return detail::fetched<std::string>(libraft_stopped_plan, texts.data(), texts.size(), lost.data(),
+                                      lost.size());
+}
+
+/// Says what a plan keeps, what may be lost, and what needs a backup, in text for the operator.
+inline Result<std::string> describe_plan(const std::string &plan) {
+  return detail::fetched<std::string>(libraft_stopped_describe_plan, plan.c_str());
+}
+
+/// Applies this node's part of a plan, and lifts its mark. Durable on return. It is safe to repeat.
+/// If it is interrupted, the node does not start until it was repeated.
+///
+/// This can lose acknowledged writes: those that only the lost nodes have. It asks no question, so
+/// show the operator the result of `describe_plan` first, and have them confirm that no lost node
+/// can start.
+///
+/// Errors: Code::invalid_argument, which changes nothing, if the plan was not made from this
+/// directory as it is now.
+inline Result<void> apply(const NodeOptions &options, const std::string &plan) {
+  const detail::RawNodeOptions given(options);
+  return detail::checked(libraft_stopped_apply, &given.raw, plan.c_str());
 }
 
 /// Deletes this node's data of a group. If the group has formed, the node never forms it again, and
 /// can only join as a new member. Durable on return.
 ///
 /// With `force`, this can lose acknowledged writes. Use it only if the node was removed from the
-/// group, or the group was recovered without it.
+/// group.
 ///
 /// Errors: Code::group_not_found; Code::membership_invalid if the group has formed and `force` is
 /// not set.

@@ -151,17 +151,16 @@ class SharedStorage {
   std::shared_ptr<libraft_storage> handle_;
 };
 
-/// Opens a storage that keeps each object in a file below the directory `path`, and creates the
-/// directory if it does not exist. Several nodes and processes may use it at the same time. Blocks
-/// on the disk.
+/// Opens a storage that keeps each object in a file below the directory `path`, which is created
+/// when it is first used. Several nodes and processes may use it at the same time.
 inline Result<SharedStorage> open_directory_storage(const std::string &path) {
   return detail::fetched<SharedStorage>(libraft_storage_open_directory, path.c_str());
 }
 
 // Group::backup makes backups. The calls below need no node, and by default have no timeout.
 
-/// Finds the newest backup of a group, if there is one. Only the formation that was backed up last
-/// counts. Fails with Code::corrupted, or as the archive does.
+/// Finds the newest backup of a group, if there is one. Those of a group that a catalog has deleted
+/// do not count. Fails with Code::corrupted, or as the archive does.
 inline Call<std::optional<Backup>> find_backup(const SharedStorage &archive, std::uint64_t group_id,
                                                const FindOptions &options = {},
                                                How<std::optional<Backup>> how = {}) {
@@ -175,17 +174,11 @@ inline Call<BackupList> list_backups(const SharedStorage &archive, How<BackupLis
   return detail::call<libraft_call_get_backup_list>(how, libraft_list_backups, archive.handle());
 }
 
-/// Removes the backup of a group at `index`, if it exists. Its blocks stay until prune_backups.
-inline Call<void> remove_backup(const SharedStorage &archive, std::uint64_t group_id,
-                                std::uint64_t index, How<void> how = {}) {
-  return detail::call(how, libraft_remove_backup, archive.handle(), group_id, index);
-}
-
-/// Removes the blocks that no backup needs, and returns their number. Fails with Code::busy while a
-/// backup is in progress.
-inline Call<std::uint64_t> prune_backups(const SharedStorage &archive,
-                                         How<std::uint64_t> how = {}) {
-  return detail::call<libraft_call_get_number>(how, libraft_prune_backups, archive.handle());
+/// Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for all
+/// of its chains. Fails with Code::not_found if there are none.
+inline Call<void> remove_backups(const SharedStorage &archive, const std::string &folder,
+                                 How<void> how = {}) {
+  return detail::call(how, libraft_remove_backups, archive.handle(), folder.c_str());
 }
 
 LIBRAFT_NAMESPACE_END

@@ -113,12 +113,12 @@ class Cluster:
                 command,
                 cwd=cwd,
                 env=self.environment,
-                stdin=subprocess.DEVNULL,
+                stdin=subprocess.PIPE,
                 stdout=stdout,
                 stderr=stderr,
                 preexec_fn=die_with_parent,
             )
-        self._cleanup.callback(child.wait)
+        self._cleanup.enter_context(child)
         self._cleanup.callback(child.kill)
         return child
 
@@ -240,6 +240,12 @@ class Process:
     def output(self) -> str:
         """The standard output of all its runs so far."""
         return self._output.read_text(errors="replace")
+
+    def write_line(self, line: str) -> None:
+        """Sends a line to its standard input."""
+        stdin = self._started().stdin
+        assert stdin
+        os.write(stdin.fileno(), f"{line}\n".encode())
 
     def read_line(self) -> str:
         """Waits for the next line of the standard output of this run."""

@@ -98,6 +98,9 @@ TEST_CASE("a log that outgrows the journal is read back from the program's check
   CHECK((World(options, of_group).machine->state == world.machine->state));
   const Inspection found = ok(stopped::inspect(options));
   CHECK(found.groups.at(0).members.at(0).incarnation == found.incarnation);
+  const std::string plan = ok(stopped::plan({ok(stopped::inventory(options))}, {}));
+  CHECK(ok(stopped::describe_plan(plan)).find(found.cluster) != std::string::npos);
+  ok(stopped::apply(options, plan));
   CHECK(stopped::forget_group(options, 1).error().code() == Code::membership_invalid);
   ok(stopped::forget_group(options, 1, true));
   options.extensions.clear();

@@ -52,13 +52,13 @@ TEST_CASE("a backup in the program's storage is found, restored and removed") {
   done(world.group.propose("kept"));
   const libraft::Backup made = done(world.group.backup(archive));
   CHECK(done(libraft::find_backup(archive, 1, {0, true})).value().bytes == 4);
-  CHECK_FALSE(done(libraft::find_backup(archive, 1, {made.index})));
-  CHECK(done(libraft::list_backups(archive)).backups.at(0).backup.index == made.index);
+  CHECK_FALSE(done(libraft::find_backup(archive, 1, {made.made_at_seconds - 1})));
+  CHECK(done(libraft::list_backups(archive)).backups.at(0).name == made.name);
   libraft::GroupOptions options = group_options();
   options.restore_from = archive;
   CHECK(World(node_options(), options).machine->state == "kept");
-  done(libraft::remove_backup(archive, 1, made.index));
-  CHECK(done(libraft::prune_backups(archive)) == 1);
+  done(libraft::remove_backups(archive, made.chain));
+  CHECK(done(libraft::list_backups(archive)).backups.empty());
 }
 
 TEST_CASE("a storage fails a snapshot with its error, and learns that a call is cancelled") {

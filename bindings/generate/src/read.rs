@@ -37,7 +37,6 @@ const SOURCES: &[(&str, &str, Part)] = &[
     ("core/src/types/problem.rs", "libraft", Part::Core),
     ("core/src/types/status.rs", "libraft", Part::Core),
     ("core/src/backup/mod.rs", "libraft::backup", Part::Core),
-    ("core/src/backup/upkeep.rs", "libraft::backup", Part::Core),
     ("core/src/store/item.rs", "libraft::store", Part::Store),
     ("core/src/store/lock.rs", "libraft::store", Part::Store),
     ("core/src/store/status.rs", "libraft::store", Part::Store),

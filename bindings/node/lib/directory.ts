@@ -13,7 +13,7 @@ import type { Storage } from './storage';
  * object has stopped changing.
  */
 export class DirectoryStorage extends Handle implements Storage {
-  /** Creates the directory at once, if it does not exist. */
+  /** The directory is created when it is first used. */
   constructor(path: string) {
     // The program may change its current directory later.
     super(call<Handle>('Storage.open_directory', [path && resolve(path)]).external);

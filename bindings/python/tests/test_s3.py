@@ -1,94 +1,181 @@
-"""The example that keeps snapshots in an S3 bucket, with a real server."""
+"""Backups and snapshots in an S3 bucket, with a real server: SeaweedFS, on the loopback address."""
 
+import json
 import os
 import subprocess
 import sys
+import uuid
 from collections.abc import Iterator
-from pathlib import Path
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
+import boto3  # type: ignore[import-untyped]
+import libraft
 import pytest
-from conftest import TIMEOUT_S
+import rig
+from botocore.exceptions import BotoCoreError, ClientError  # type: ignore[import-untyped]
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, wait_for
+from libraft.s3 import S3Storage
+from libraft.testing import Cluster, ClusterNode
 
 pytestmark = pytest.mark.slow
 
-TOP = Path(__file__).resolve().parents[3]
-EXAMPLE = TOP / "examples/python/s3"
-SERVER = TOP / "target/tools/bin/s3s-fs"
-KEYS = {"AWS_ACCESS_KEY_ID": "tests", "AWS_SECRET_ACCESS_KEY": "secret"}
+SERVER = rig.ROOT / "target/tools/seaweedfs/bin/weed"
+ENVIRONMENT = {
+    "AWS_ACCESS_KEY_ID": "tests",
+    "AWS_SECRET_ACCESS_KEY": "secret",
+    "AWS_CONFIG_FILE": os.devnull,
+    "AWS_DEFAULT_REGION": "us-east-1",
+}
+
+
+@pytest.fixture(scope="module")
+def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """The URL of a server with the bucket `tests`. It takes its keys from the environment."""
+    folder = tmp_path_factory.mktemp("s3")
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in ENVIRONMENT.items():
+            patch.setenv(name, value)
+        with rig.Cluster(folder) as cluster:
+            ports = {
+                f"{part}.port{kind}": rig.split_address(cluster.reserve_address())[1]
+                for part in ("master", "volume", "filer", "s3")
+                for kind in ("", ".grpc")
+            }
+            options = {
+                **ports,
+                "ip": "127.0.0.1",
+                "dir": ".",
+                "s3.port.iceberg": 0,
+                "s3.localSocket": "s3.socket",
+                "filer.localSocket": "filer.socket",
+                "master.volumeSizeLimitMB": 64,
+                "master.telemetry": "false",
+                "volume.max": 32,
+                "volume.minFreeSpace": 0,
+            }
+            server = rig.Process(cluster, "seaweedfs")
+            words = [f"-{name}={value}" for name, value in options.items()]
+            server.start(SERVER, "server", "-s3", *words, cwd=folder)
+            url = f"http://127.0.0.1:{ports['s3.port']}"
+            client = boto3.client("s3", endpoint_url=url)
+
+            def accepts_objects() -> bool:
+                try:
+                    if not client.list_buckets()["Buckets"]:
+                        client.create_bucket(Bucket="tests")
+                    client.put_object(Bucket="tests", Key="probe", Body=bytes(1 << 20))
+                except (BotoCoreError, ClientError):
+                    return False
+                return True
+
+            server.wait_for("it accepts objects", accepts_objects)
+            yield url
 
 
 @pytest.fixture
-def endpoint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """The address of a server with an empty bucket `snapshots`, which is a folder."""
-    for name, value in KEYS.items():
-        monkeypatch.setenv(name, value)
-    monkeypatch.setenv("AWS_CONFIG_FILE", os.devnull)
-    monkeypatch.setenv("AWS_DEFAULT_REGION", "us-east-1")
-    (tmp_path / "s3" / "snapshots").mkdir(parents=True)
-    user, password = KEYS.values()
-    access = ["--access-key", user, "--secret-key", password]
-    server = subprocess.Popen(
-        [str(SERVER), "--host", "127.0.0.1", "--port", "0", *access, str(tmp_path / "s3")],
-        env={"RUST_LOG": "s3s_fs=info"},
-        stdout=subprocess.PIPE,
-        text=True,
-    )
-    try:
-        assert server.stdout is not None
-        lines = (line for line in server.stdout if "running at" in line)
-        yield next(lines).split()[-1]
-    finally:
-        server.kill()
-        server.communicate()
+def storage(endpoint: str) -> S3Storage:
+    return S3Storage("tests", f"{uuid.uuid4()}/", endpoint)
 
 
-def run(endpoint: str, folder: Path, note: str, **environment: str) -> str:
-    command = [sys.executable, str(EXAMPLE / "notes.py"), "--bucket", "snapshots"]
+def raftctl(node: ClusterNode, *words: str) -> str:
+    main = "import sys; from libraft._raftctl import main; sys.exit(main())"
     done = subprocess.run(
-        [*command, "--directory", str(folder / "data"), "--endpoint", endpoint, note],
-        env={**os.environ, **environment},
+        [sys.executable, "-c", main, *words],
+        env={**os.environ, "LIBRAFT_DIRECTORY": str(node.directory.parent / "libraft")},
         capture_output=True,
         text=True,
         timeout=TIMEOUT_S,
         check=False,
     )
-    return done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
 
 
-def test_notes_come_back_from_the_bucket(endpoint: str, tmp_path: Path) -> None:
-    assert run(endpoint, tmp_path, "buy milk") == "buy milk\n"
-    assert run(endpoint, tmp_path, "sell it") == "the bucket had 1 notes\nbuy milk\nsell it\n"
-
-
-def test_the_cluster_key_comes_from_the_environment(tmp_path: Path) -> None:
-    told = run("http://127.0.0.1:1", tmp_path, "buy milk", LIBRAFT_CLUSTER_KEY="wrong", **KEYS)
-    assert "raftctl cluster-key" in told
-
-
-def test_a_refusal_of_the_server_is_reported(endpoint: str, tmp_path: Path) -> None:
-    told = run(endpoint, tmp_path, "buy milk", AWS_SECRET_ACCESS_KEY="wrong")
-    assert "S3Storage.list failed" in told
-    assert "SignatureDoesNotMatch" in told
-
-
-def test_the_storage_does_what_a_storage_must(
-    endpoint: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_a_store_that_has_lost_all_disks_waits_and_is_restored_from_the_bucket(
+    storage: S3Storage,
 ) -> None:
-    monkeypatch.syspath_prepend(EXAMPLE)
-    from notes import S3Storage  # type: ignore[import-not-found]
+    values = {f"key/{number}": os.urandom(500_000) for number in range(12)}
 
-    storage = S3Storage("snapshots", prefix="mine/", endpoint=endpoint)
+    def start(node: ClusterNode) -> libraft.Store:
+        return node.start_store(backup_to=storage, backup_interval_ms=200)
+
+    def back_up(cluster: Cluster[libraft.Store], keys: list[str]) -> None:
+        for key in keys:
+            cluster[1].put(key, values[key])
+
+        def statuses() -> list[Any]:
+            nodes = map(cluster.node, cluster.running)
+            return [json.loads(raftctl(it, "status", "--json"))["groups"][0] for it in nodes]
+
+        written = max(it["status"]["commit_index"] for it in statuses())
+        wait_for(lambda: any(it["status"]["backup_index"] >= written for it in statuses()))
+
+    with Cluster(start, timeout=TIMEOUT_S, tick_ms=100) as cluster:
+        # The second disaster also restores what the restored group has backed up.
+        for first, end in [(0, 9), (9, 12)]:
+            back_up(cluster, list(values)[first : end - 1])
+            back_up(cluster, [list(values)[end - 1]])
+            cluster.stop(1, 2, 3)
+            cluster.empty(1, 2, 3)
+            cluster.start(1, 2, 3, wait=False)
+            wait_for(lambda: "raftctl restore" in raftctl(cluster.node(2), "status"))
+            assert not cluster.node(2).node.ready()
+            raftctl(cluster.node(2), "restore", "--yes")
+            cluster.wait_ready()
+            for node_id in (1, 2, 3):
+                items = [cluster[node_id].get(key) for key in values]
+                assert [item.value for item in items if item] == list(values.values())[:end]
+        raftctl(cluster.node(1), "backups", "verify")
+
+
+def test_a_state_comes_back_from_its_snapshot_in_the_bucket(
+    storage: S3Storage, open_node: OpenNode
+) -> None:
+    for count in (1, 2):
+        node, counter = open_node(snapshot_storage=storage), Counter()
+        group = node.start_group(1, counter, initial_members=ALONE, retained_entries=0)
+        group.wait_ready(TIMEOUT_S).result()
+        group.propose(b"x").result()
+        group.take_snapshot().result()
+        assert counter.count == count
+        node.close()
+
+
+@pytest.mark.parametrize(
+    ("bucket", "secret", "cause"),
+    [("tests", "wrong", "SignatureDoesNotMatch"), ("misspelled", "secret", "NoSuchBucket")],
+)
+def test_a_bucket_that_cannot_be_read_is_not_taken_for_an_empty_one(
+    endpoint: str, open_node: OpenNode, bucket: str, secret: str, cause: str
+) -> None:
+    keys = {"aws_access_key_id": "tests", "aws_secret_access_key": secret}
+    storage = S3Storage(bucket, client=boto3.client("s3", endpoint_url=endpoint, **keys))
+    with pytest.raises(ClientError, match=cause):
+        storage.get("backups/1")
+    node = open_node()
+    node.start_group(1, Counter(), initial_members=ALONE, backup_to=storage)
+    wait_for(lambda: any(cause in problem.message for problem in node.health().problems))
+    assert not node.ready()
+
+
+def test_the_storage_does_what_a_storage_must(storage: S3Storage) -> None:
     assert storage.get("blocks/1") is None
     storage.remove("blocks/1")
-    storage.put("blocks/1", b"one")
-    storage.put("blocks/1", b"one")
-    assert storage.get("blocks/1") == b"one"
     # More than the server lists at once.
-    folder = tmp_path / "s3/snapshots/mine/blocks"
-    names = [f"blocks/{number}" for number in range(1, 1502)]
-    for name in names[1:]:
-        (folder / name.removeprefix("blocks/")).write_bytes(b"x")
-    storage.put("manifests/1", b"another")
+    names = [f"blocks/{number}" for number in range(1, 1003)]
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(lambda name: storage.put(name, b""), [*names, "blocks-of-others/1"]))
     assert sorted(storage.list("blocks/")) == sorted(names)
+    largest = os.urandom(16 << 20)
+    storage.put("blocks/1", largest)
+    assert storage.get("blocks/1") == largest
     storage.remove("blocks/1")
     assert storage.get("blocks/1") is None
+
+
+def test_the_package_works_without_boto3_and_says_how_to_get_it() -> None:
+    program = "import sys; sys.modules['boto3'] = None; import libraft; print('ok', flush=True)"
+    command = [sys.executable, "-c", f"{program}; import libraft.s3"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.stdout == "ok\n" and 'pip install "libraft[s3]"' in done.stderr

@@ -39,7 +39,6 @@ def test_the_package_passes_the_strict_type_check() -> None:
     "folder",
     [
         "examples/python/kv",
-        "examples/python/s3",
         "examples/python/shared_port",
         "examples/python/sql",
         "tests/conformance/drivers/python",

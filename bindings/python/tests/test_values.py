@@ -71,5 +71,7 @@ def test_the_functions_of_an_archive_block_and_return_records(
     group.propose(b"x").result()
     backup = group.backup(archive).result()
     [listed] = libraft.list_backups(archive).backups
-    assert listed.backup.index == backup.index
-    assert libraft.find_backup(archive, 1, before_index=backup.index) is None
+    assert listed == backup and (backup.voters, backup.is_deleted) == (1, False)
+    assert libraft.find_backup(archive, 1, before_seconds=backup.made_at_seconds - 1) is None
+    libraft.remove_backups(archive, backup.chain)
+    assert libraft.find_backup(archive, 1) is None

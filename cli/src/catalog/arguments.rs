@@ -24,7 +24,7 @@ pub enum CatalogCommand {
         #[arg(long, conflicts_with = "unsettled")]
         evicted: bool,
     },
-    /// Create an empty group through the catalog
+    /// Create a group through the catalog, empty or from a backup
     ///
     /// A majority of its nodes must run. The others start it when they return.
     #[command(after_help = "Example:\n  raftctl create 17 1 2 3 --data lobby")]
@@ -42,6 +42,12 @@ pub enum CatalogCommand {
         /// The version of its state machine from the first entry on
         #[arg(long, default_value_t = 0, value_name = "VERSION")]
         machine_version: u64,
+        /// Begin from this backup, which may be one of another group. `backups list` has the names
+        #[arg(long, value_name = "NAME")]
+        backup: Option<String>,
+        /// Begin empty although the archive has backups of this id, which are then outdated
+        #[arg(long, conflicts_with = "backup")]
+        empty: bool,
     },
     /// Move a replica of a catalog's group to another node
     ///
@@ -69,21 +75,6 @@ pub enum CatalogCommand {
         /// All nodes of its voters
         #[arg(required = true)]
         nodes: Vec<u64>,
-    },
-    /// Replace a catalog's group by the replica that was recovered on this node
-    ///
-    /// Run it after `recover`, once the node has started. All other nodes delete their replicas,
-    /// and the entries that only they have are lost. It is refused if they are seen to have a
-    /// majority. If a repaired catalog has lost an adoption, name all voters with `set-members`,
-    /// and repeat it on one of them: the others then stay. Asks for confirmation before it changes
-    /// anything.
-    Adopt {
-        #[command(flatten)]
-        target: Target,
-        group: u64,
-        /// Do not ask for confirmation
-        #[arg(long)]
-        yes: bool,
     },
     /// Delete a catalog's group and its data for good, on all nodes
     ///

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
+use libraft::catalog::{CatalogGroup, Fate, Request, Selection, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
-use crate::text::shown;
+use crate::ask::NodeError;
 use crate::timeout::OF_QUESTIONS;
 use crate::Outcome;
 
@@ -28,24 +28,23 @@ impl Catalog {
         match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
             Ok(client) => Ok(Some(Catalog { client })),
             Err(error) if error.code == Code::NotFound => Ok(None),
-            Err(error) => Err(error.message.into()),
+            Err(error) => Err(error.into()),
         }
     }
 
     /// Waits for as long as the node does: a move may take hours.
     pub fn call(&self, request: &Request) -> Outcome<Vec<CatalogGroup>> {
-        // Other nodes supply parts of a message.
-        let answer = self.client.call(&request.encode()).wait().map_err(|it| shown(&it.message))?;
+        let answer = self.client.call(&request.encode()).wait().map_err(NodeError)?;
         Ok(Request::decode_answer(&answer)?)
+    }
+
+    pub fn plan_restore(&self, selection: Selection) -> Outcome<Vec<(u64, Fate)>> {
+        let request = Request::PlanRestore(selection).encode();
+        Ok(Request::decode_plan(&self.client.call(&request).wait().map_err(NodeError)?)?)
     }
 
     pub fn list(&self) -> Outcome<Vec<CatalogGroup>> {
         self.call(&Request::List).map_err(|error| format!("the catalog: {error}").into())
-    }
-
-    pub fn group(&self, group_id: u64) -> Outcome<CatalogGroup> {
-        let found = self.list()?.into_iter().find(|group| group.group_id == group_id);
-        found.ok_or_else(|| format!("the catalog has no group {group_id}").into())
     }
 
     /// The id of the catalog's own group, and how many replicas its nodes have yet to delete.

@@ -20,10 +20,11 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
     match command {
         CatalogCommand::Groups { target, node, evicted: true, .. } => list_evicted(&target, node),
         CatalogCommand::Groups { target, node, unsettled, .. } => list(&target, node, unsettled),
-        CatalogCommand::Create { target, group, nodes, data, machine_version } => {
+        CatalogCommand::Create { target, group, nodes, data, machine_version, backup, empty } => {
             let spec = GroupSpec::new(group, nodes)
                 .with_data(data.unwrap_or_default().into_encoded_bytes());
-            place(&target, &Request::Create(GroupSpec { machine_version, ..spec }))
+            let spec = GroupSpec { machine_version, backup: backup.unwrap_or_default(), ..spec };
+            place(&target, &if empty { Request::StartEmpty(spec) } else { Request::Create(spec) })
         }
         CatalogCommand::Move { target, group, from, to } => {
             place(&target, &Request::Move { group_id: group, from, to })
@@ -31,7 +32,6 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
         CatalogCommand::SetMembers { target, group, nodes } => {
             place(&target, &Request::SetMembers { group_id: group, members: nodes })
         }
-        CatalogCommand::Adopt { target, group, yes } => adopt(&target, group, yes),
         CatalogCommand::DeleteGroup { target, group, yes } => delete(&target, group, yes),
     }
 }
@@ -51,10 +51,10 @@ fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
         vec![
             group.group_id.to_string(),
             group.generation.to_string(),
-            if group.settled { "settled" } else { "unsettled" }.to_string(),
+            state_of(group).to_string(),
             listed(&group.members),
             listed(&group.leaving),
-            short_data(group),
+            short_data(&group.data),
         ]
     }));
     match (groups.len(), total) {
@@ -85,7 +85,7 @@ fn list_evicted(target: &Target, node: Option<u64>) -> Outcome<()> {
             listed(&it.leaving),
             it.group_id.to_string(),
             it.generation.to_string(),
-            short_data(it),
+            short_data(&it.data),
         ]
     }));
     match replicas.is_empty() {
@@ -111,24 +111,6 @@ fn place(target: &Target, request: &Request) -> Outcome<()> {
     Ok(())
 }
 
-fn adopt(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
-    let group = Catalog::connect(&target.directory)?.group(group_id)?;
-    let say = |line: &str| explain(target.json, line);
-    say(&format!("Group {group_id} has replicas on the nodes {}.", nodes_of(&group)));
-    say("All but the voters of the recovered group on this node are deleted for good,");
-    say("with the entries that only they have. `raftctl members` on this node shows those voters.");
-    say("If you are repeating an adoption that the catalog has lost, keep the former members stopped.");
-    say("Otherwise, if nodes that are down can be brought back to form a majority, do that instead,");
-    say("but stop this node first: they stop for good if they meet the recovered replica.");
-    if !yes && !confirm(&group_id.to_string())? {
-        return Err("nothing was changed".into());
-    }
-    say("Checking that the other replicas have no majority. This takes 10 s by default.");
-    place(target, &Request::Adopt(group_id))?;
-    say("Give it further members with `raftctl set-members`.");
-    Ok(())
-}
-
 fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     let catalog = Catalog::connect(&target.directory)?;
     let Some(group) = catalog.list()?.into_iter().find(|it| it.group_id == group_id) else {
@@ -138,10 +120,16 @@ fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     let say = |line: &str| explain(target.json, line);
     let data = match group.data.is_empty() {
         true => String::new(),
-        false => format!(" ('{}')", short_data(&group)),
+        false => format!(" ('{}')", short_data(&group.data)),
     };
-    say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
-    say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
+    if group.lost {
+        say(&format!(
+            "Group {group_id}{data} is lost. Once it is deleted, `restore --all` omits it."
+        ));
+    } else {
+        say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
+        say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
+    }
     if !yes && !confirm(&group_id.to_string())? {
         return Err("nothing was deleted".into());
     }
@@ -155,12 +143,20 @@ fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     Ok(())
 }
 
+fn state_of(group: &CatalogGroup) -> &'static str {
+    match (group.lost, group.settled) {
+        (true, _) => "lost",
+        (_, true) => "settled",
+        _ => "unsettled",
+    }
+}
+
 fn nodes_of(group: &CatalogGroup) -> String {
     listed(&[&group.members[..], &group.leaving].concat())
 }
 
-fn short_data(group: &CatalogGroup) -> String {
-    let data = escaped(&group.data);
+pub fn short_data(data: &[u8]) -> String {
+    let data = escaped(data);
     match data.char_indices().nth(DATA_CHARS_MAX) {
         Some((end, _)) => format!("{}...", &data[..end]),
         None => data,
@@ -169,13 +165,15 @@ fn short_data(group: &CatalogGroup) -> String {
 
 /// `data` that is not UTF-8 is in hexadecimal, under another name.
 fn json_of(group: &CatalogGroup) -> Value {
-    let CatalogGroup { group_id, generation, members, leaving, settled, problem, data } = group;
+    let CatalogGroup { group_id, generation, members, leaving, settled, problem, data, lost } =
+        group;
     let mut object = json!({
         "group_id": group_id,
         "generation": generation,
         "members": members,
         "leaving": leaving,
         "settled": settled,
+        "lost": lost,
         "problem": problem,
     });
     match std::str::from_utf8(data) {

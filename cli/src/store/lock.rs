@@ -4,12 +4,12 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use libraft::store::{Lock, LockOptions};
-use libraft::{Code, Store};
+use libraft::{Code, Error, Store};
 
 use super::arguments::LockArguments;
 use super::{attach, escaped};
 use crate::os::{code_of_signal, Job, Signals};
-use crate::Outcome;
+use crate::{failure, Outcome};
 
 /// `EX_TEMPFAIL` of sysexits.h.
 const TRY_AGAIN: u8 = 75;
@@ -47,8 +47,11 @@ fn acquire(
         let name = name.as_encoded_bytes();
         match store.try_lock(name, options).wait() {
             Ok(Some(lock)) => return Ok(Ok(lock)),
-            Ok(None) => eprintln!("raftctl: the lock '{}' has another holder", escaped(name)),
-            Err(error) if error.retriable() => eprintln!("raftctl: {error}"),
+            Ok(None) => {
+                let message = format!("the lock '{}' has another holder", escaped(name));
+                failure::report(&Error::rejected(Code::Busy, message));
+            }
+            Err(error) if error.retriable() => failure::report(&error),
             Err(error) => return Err(error.into()),
         }
         return Ok(Err(TRY_AGAIN));
@@ -58,7 +61,7 @@ fn acquire(
     loop {
         match waiting.wait_timeout(CHECK_INTERVAL) {
             Some(Err(error)) if error.code == Code::Timeout => {
-                eprintln!("raftctl: {error}");
+                failure::report(&error);
                 return Ok(Err(TRY_AGAIN));
             }
             Some(acquired) => return Ok(Ok(acquired?)),

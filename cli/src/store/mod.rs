@@ -123,7 +123,8 @@ fn write(store: &Store, operation: Operation) -> Outcome<TxnResult> {
             Ok(store.txn(operation).wait()?)
         }
         Err(error) if error.outcome == libraft::Outcome::Unknown => {
-            Err(format!("{error}. The write may still take effect").into())
+            let message = format!("{error}. The write may still take effect");
+            Err(libraft::Error::unknown(error.code, message).into())
         }
         written => Ok(written?),
     }

@@ -20,7 +20,9 @@ fn twenty_groups(name: &str) -> Cluster {
     cluster
 }
 
+/// `name` lacks the label `cluster`.
 fn metric(metrics: &str, name: &str) -> u64 {
+    let metrics = metrics.replace("{cluster=\"orders\"}", "").replace("cluster=\"orders\",", "");
     let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     value.and_then(|it| it.parse().ok()).unwrap_or_else(|| panic!("no {name} in:\n{metrics}"))
 }
@@ -91,6 +93,31 @@ fn a_drained_node_leads_nothing_until_it_is_undrained() {
     [1, 2].iter().for_each(|node_id| drop(cluster.raftctl(*node_id, "drain")));
     let refused = cluster.refused(3, "drain --timeout 1");
     assert!(refused.contains("the node is drained, but still leads "), "{refused}");
+}
+
+#[test]
+fn one_node_of_five_that_is_down_is_counted_in_every_group_although_they_sleep() {
+    let mut cluster = Cluster::new("one-of-five");
+    for node_id in 1..=5 {
+        cluster.open(node_id);
+        GROUPS.for_each(|id| drop(cluster.start_group(node_id, id, &[1, 2, 3, 4, 5])));
+    }
+    let all = GROUPS.count() as u64;
+    for node_id in 1..=5 {
+        cluster.until_healthy(node_id);
+    }
+    cluster.until(1, "status", &format!("of which {all} sleep"));
+    cluster.close(5);
+    eventually(|| {
+        let metrics = [1, 2, 3, 4].map(|node_id| cluster.raftctl(node_id, "metrics"));
+        let leading = metrics.iter().filter(|it| metric(it, "libraft_led_groups") > 0);
+        let of_peer = |peer: u64| -> u64 {
+            let name = format!("libraft_unhealthy_members{{peer=\"{peer}\"}}");
+            leading.clone().map(|it| metric(it, &name)).sum()
+        };
+        let counts = [1, 2, 3, 4, 5].map(of_peer);
+        (counts == [0, 0, 0, 0, all]).then_some(()).ok_or(format!("{counts:?}"))
+    });
 }
 
 #[test]

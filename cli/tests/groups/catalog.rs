@@ -66,7 +66,11 @@ fn a_move_continues_after_its_command_has_timed_out() {
     let listed =
         cluster.until(1, "groups --unsettled", "* group 7: adding the nodes [4] has failed");
     assert!(without_numbers(&listed).contains("# # unsettled #, #, # #\n"), "{listed}");
-    cluster.until(1, "metrics", "libraft_catalog_unsettled_groups{catalog=\"1\"} 1\n");
+    cluster.until(
+        1,
+        "metrics",
+        "libraft_catalog_unsettled_groups{cluster=\"orders\",catalog=\"1\"} 1\n",
+    );
     cluster.open_with_catalog(4);
     cluster.until_deleted(3, &[7]);
     assert_eq!(cluster.raftctl(1, "move 7 3 4"), "group 7 has the voters 1, 2, 4\n");
@@ -108,7 +112,7 @@ fn a_learner_that_is_gone_is_replaced_by_a_learner_and_leaves_no_alert() {
     assert_eq!(cluster.json(2, "replace 4 5"), json!({ "groups": 1, "catalog": true }));
     assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 3], vec![5]));
     assert_eq!(cluster.members(1, 7), (vec![1, 2, 5], vec![]));
-    cluster.until(1, "metrics", "libraft_catalog_evictions{catalog=\"1\"} 0\n");
+    cluster.until(1, "metrics", "libraft_catalog_evictions{cluster=\"orders\",catalog=\"1\"} 0\n");
 }
 
 #[test]

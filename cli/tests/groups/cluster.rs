@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,6 +16,8 @@ use libraft::{
 };
 use libraft_rig::{poll, Port, TIMEOUT};
 use serde_json::Value;
+
+use crate::restore::Bucket;
 
 /// The id of the catalog's own group.
 pub const CATALOG: u64 = 1;
@@ -94,9 +96,16 @@ pub struct Cluster {
     key: String,
     ports: Vec<Port>,
     nodes: BTreeMap<u64, Node>,
+    catalogs: BTreeMap<u64, Catalog>,
     programs: Arc<Programs>,
+    name: &'static str,
+    /// Of the catalog.
+    voters: [u64; 3],
+    archive: Option<Arc<Bucket>>,
     /// For the nodes that are opened from now on.
     pub snapshot_storage: Option<Arc<dyn Storage>>,
+    /// For the catalogs and groups that are started from now on.
+    pub backup_to: Option<Arc<dyn Storage>>,
 }
 
 impl Cluster {
@@ -108,8 +117,13 @@ impl Cluster {
             key: libraft::generate_cluster_key().expect("a key is made"),
             ports: (0..6).map(|_| Port::reserve().expect("a port is free")).collect(),
             nodes: BTreeMap::new(),
+            catalogs: BTreeMap::new(),
             programs: Arc::default(),
+            name: "orders",
+            voters: [1, 2, 3],
+            archive: None,
             snapshot_storage: None,
+            backup_to: None,
         }
     }
 
@@ -132,7 +146,21 @@ impl Cluster {
         Cluster::start_catalog(cluster, nodes)
     }
 
-    fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
+    /// The catalog has `backup_to`, and its groups are backed up all the time.
+    pub fn with_archive(
+        test: &str,
+        name: &'static str,
+        voters: [u64; 3],
+        archive: &Arc<Bucket>,
+    ) -> Cluster {
+        let mut cluster = Cluster::new(test);
+        (cluster.name, cluster.voters, cluster.archive) = (name, voters, Some(archive.clone()));
+        voters.into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+        voters.into_iter().for_each(|node_id| cluster.until_healthy(node_id));
+        cluster
+    }
+
+    pub fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
         (1..=nodes).for_each(|node_id| cluster.open_with_catalog(node_id));
         (1..=3).for_each(|node_id| cluster.until_healthy(node_id));
         for node_id in 4..=nodes {
@@ -149,7 +177,7 @@ impl Cluster {
             cluster_key: self.key.clone(),
             election_ticks: 20,
             snapshot_storage: self.snapshot_storage.clone(),
-            ..NodeOptions::new("orders", node_id, self.directory(node_id))
+            ..NodeOptions::new(self.name, node_id, self.directory(node_id))
         });
         self.nodes.insert(node_id, node.expect("the node opens"));
     }
@@ -167,9 +195,20 @@ impl Cluster {
         let options = GroupOptions {
             proposal_timeout_ms,
             refuse_emptied_nodes,
-            ..self.options(CATALOG, &[1, 2, 3])
+            backup_to: self
+                .archive
+                .as_ref()
+                .map(|archive| archive.seen_by(node_id))
+                .or(self.backup_to.clone()),
+            backup_interval_ms: 100,
+            ..self.options(CATALOG, &self.voters)
         };
-        Catalog::start(self.node(node_id), options, factory).expect("the catalog starts");
+        let catalog = Catalog::start(self.node(node_id), options, factory);
+        self.catalogs.insert(node_id, catalog.expect("the catalog starts"));
+    }
+
+    pub fn catalog(&self, node_id: u64) -> &Catalog {
+        &self.catalogs[&node_id]
     }
 
     /// Makes the callback `start` fail on one node, or on none.
@@ -184,18 +223,34 @@ impl Cluster {
 
     /// Starts a group as a program without a catalog does.
     pub fn start_group(&self, node_id: u64, group_id: u64, initial_members: &[u64]) -> Group {
-        let options = self.options(group_id, initial_members);
-        self.node(node_id).start_group(options, Register::default()).expect("the group starts")
+        self.try_start_group(node_id, group_id, initial_members).expect("the group starts")
+    }
+
+    pub fn try_start_group(
+        &self,
+        node_id: u64,
+        group_id: u64,
+        members: &[u64],
+    ) -> libraft::Result<Group> {
+        self.node(node_id).start_group(self.options(group_id, members), Register::default())
     }
 
     fn options(&self, group_id: u64, members: &[u64]) -> GroupOptions {
         let member = |node_id: &u64| InitialMember::new(*node_id, self.address(*node_id));
         let initial_members = members.iter().map(member).collect();
-        GroupOptions { initial_members, ..group_options(group_id) }
+        GroupOptions {
+            initial_members,
+            backup_to: self.backup_to.clone(),
+            ..group_options(group_id)
+        }
     }
 
     pub fn close(&mut self, node_id: u64) {
         self.nodes.remove(&node_id).expect("it is open").close().wait().expect("it closes");
+    }
+
+    pub fn close_failed(&mut self, node_id: u64) {
+        self.nodes.remove(&node_id).expect("it is open").close().wait().expect_err("it has failed");
     }
 
     /// Closes a node, and deletes its directory.
@@ -229,17 +284,6 @@ impl Cluster {
         String::from_utf8_lossy(&done.result).into()
     }
 
-    /// Waits until a recovered replica has a leader, and checks that it holds back reads.
-    pub fn assert_awaits_adoption(&self, node_id: u64, group_id: u64) {
-        let group = eventually(|| {
-            let group = self.node(node_id).group(group_id).ok_or("the group does not run")?;
-            let has_leader = group.status().is_ok_and(|it| it.leader.is_some());
-            has_leader.then_some(group).ok_or("it has no leader".to_string())
-        });
-        let error = group.wait_ready(Duration::from_secs(1)).wait().expect_err("it serves no read");
-        assert!(error.message.contains("does not serve until the catalog has adopted"), "{error}");
-    }
-
     /// The groups whose states a node was asked to delete.
     pub fn deleted_on(&self, node_id: u64) -> Vec<u64> {
         let all = self.programs.deletions.lock().expect("no thread has panicked");
@@ -256,11 +300,16 @@ impl Cluster {
         })
     }
 
-    /// Runs a command on a node. Returns whether it has succeeded, and its output.
-    pub fn run(&self, node_id: u64, words: &str) -> (bool, String) {
+    /// Runs a command on a node, in the folder that contains the directories of all nodes.
+    pub fn output(&self, node_id: u64, words: &str) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
         command.args(words.split(' ')).env("LIBRAFT_DIRECTORY", self.directory(node_id));
-        let output = command.output().expect("raftctl runs");
+        command.current_dir(&self.folder).output().expect("raftctl runs")
+    }
+
+    /// Runs a command on a node. Returns whether it has succeeded, and its output.
+    pub fn run(&self, node_id: u64, words: &str) -> (bool, String) {
+        let output = self.output(node_id, words);
         let text = String::from_utf8([output.stdout, output.stderr].concat());
         (output.status.success(), text.expect("it is UTF-8"))
     }

@@ -1,8 +1,10 @@
 //! `raftctl` on nodes with many groups, with a catalog and without one.
 
 mod all_groups;
+mod backups;
 mod catalog;
 mod cluster;
 #[path = "../page/mod.rs"]
 mod page;
-mod repairs;
+mod recovery;
+mod restore;

@@ -13,7 +13,7 @@ use crate::options::address::check_dialable;
 use crate::replica::{ChangeRequest, Event};
 use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle, Timers};
 use crate::types::change::Change;
-use crate::types::charter::{Formations, Generation};
+use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId, Term};
@@ -260,13 +260,14 @@ impl Group {
 
     /// Backs up the state of this replica to `archive` while the group runs, and completes when the
     /// backup is durable. Any replica will do: like a linearizable read, the backup includes every
-    /// entry that was committed before the call. Only data that the archive lacks is written; if
-    /// nothing was applied since the last backup, the call returns that one. An archive may hold
-    /// backups of many groups. See [`crate::backup`].
+    /// entry that was committed before the call. It writes only what has changed, until the
+    /// increments outweigh the last full backup. If nothing was applied since the last backup, the
+    /// call returns that one. An archive may hold backups of many groups. See [`crate::backup`].
     ///
-    /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader; `Busy` if
-    /// its log ends before the newest backup; those of [`Group::take_snapshot`] and of the archive.
-    /// A failed backup does not harm the group, and the next one resumes from what the archive has.
+    /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader;
+    /// `InvalidArgument` if the group's newest backup is of another cluster or of a later
+    /// formation; those of [`Group::take_snapshot`] and of the archive. A failed backup does not
+    /// harm the group, and the next one resumes from what the archive has.
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
         Pending::new(move |Callback { deliver, .. }| {
             let (node, handle) = (self.node.clone(), self.handle.clone());
@@ -276,6 +277,14 @@ impl Group {
         })
         .completing_on(self.timers())
         .waiting_for(self.reason("the backup is not written yet"))
+    }
+
+    /// Lets a group that has not formed begin with the backup of this name, or empty if that is.
+    /// Completes when it has formed. For `raftctl restore` and `raftctl start-empty`.
+    #[doc(hidden)]
+    pub fn begin_with(&self, backup: String) -> Pending<'_, Completion> {
+        let event = |completion| Event::Begin { backup, completion };
+        Pending::new(move |callback| self.submit_event(callback, event))
     }
 
     /// Proposes to skip the entry at `index` on all members, because it makes `apply` fail. Only
@@ -360,40 +369,15 @@ impl Group {
         self.handle.generation()
     }
 
+    /// What the replica has observed.
+    pub(crate) fn problems(&self) -> Vec<crate::Problem> {
+        self.handle.health().0
+    }
+
     /// Whether the replica has learned of its removal, also before a restart, and has served no
     /// read since.
     pub(crate) fn was_removed(&self) -> bool {
         self.handle.was_removed()
-    }
-
-    /// Unlike the leader in the status, this expires also on a member that never campaigns.
-    pub(crate) fn hears_leader(&self) -> bool {
-        self.handle.hears_leader()
-    }
-
-    /// A linearizable read that a replica also answers before its adoption. The calls that wait for
-    /// that adoption may have reached the group's limits, so it is exempt from them.
-    pub(crate) fn check_fitness(&self) -> Pending<'_, Completion> {
-        Pending::new(move |callback| {
-            self.check_in_service()?;
-            self.handle.reserve_continuation();
-            let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
-            let completion = Call::One { callback, bytes: 0 };
-            let event = Event::CheckFitness { completion, timeout_ticks };
-            self.command(Command::Event { key, event })
-        })
-    }
-
-    pub(crate) fn formations(&self) -> Option<Formations> {
-        self.handle.formations()
-    }
-
-    /// Wakes the replica. Calls must not overlap.
-    pub(crate) fn set_formations(&self, formations: Formations) {
-        self.handle.set_formations(formations);
-        let event = Event::Formations(formations);
-        // A closing node refuses it, and serves nothing any more.
-        let _ = self.node.command(Command::Event { key: self.handle.key, event });
     }
 
     fn stop_with(&self, command: Command) -> Pending<'_, ()> {

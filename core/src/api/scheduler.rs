@@ -178,6 +178,15 @@ impl Scheduler {
         &self,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Pending<'static, T> {
+        self.spawn_in(Lane::Task, work)
+    }
+
+    /// Like [`spawn_blocking`](Scheduler::spawn_blocking), on one of the threads of a lane.
+    pub(crate) fn spawn_in<T: Send + 'static>(
+        &self,
+        lane: Lane,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Pending<'static, T> {
         let Scheduler(timers, calls) = self.clone();
         Pending::timed(move |limits, callback| {
             timers.check_process()?;
@@ -185,7 +194,7 @@ impl Scheduler {
             // If no thread starts, the callback must be dropped without being called.
             let (supervisor, counted) = (timers.supervisor.clone(), calls.count());
             supervisor
-                .try_run(Lane::Task, "a blocking task", move |_| {
+                .try_run(lane, "a blocking task", move |_| {
                     let completer = Completer { timers, callback: Some(callback), counted };
                     let _ = catch_unwind(AssertUnwindSafe(move || completer.complete(work())));
                 })

@@ -1,288 +1,152 @@
-//! The objects of an archive, and their names.
+//! Finds, reads and removes the backups in an archive.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
-use super::manifest::{BackupManifest, Origin};
-use super::mark::hex;
+use super::listing::Listing;
+use super::names::{Chain, Object, Place, ROOT};
+use super::{Backup, BackupManifest, Proceed};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
-use crate::snapshot::{Block, SnapshotPoint};
+use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::ids::GroupId;
 use crate::types::storage::Storage;
 
-const BLOCKS: &str = "backup-blocks/";
-const MANIFESTS: &str = "backups/";
+/// A removal gives up if the folder is not empty after this many passes.
+const REMOVAL_PASSES_MAX: usize = 8;
 
-/// Reads and removes the backups in an archive.
-#[derive(Clone, Copy)]
-pub(crate) struct Archive<'a> {
+/// The backups in a storage. No node is needed.
+///
+/// **Threads**: every method blocks while it calls the storage. **Errors**: `Corrupted`, which
+/// names the damaged object; `NewerFormat`; any error of the storage.
+#[derive(Clone, Copy, Debug)]
+pub struct Archive<'a> {
     storage: &'a dyn Storage,
 }
 
-/// The fields encoded in a manifest's name. They let a backup be selected without reading the other
-/// manifests, which may be large.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
-    pub(crate) group_id: GroupId,
-    /// Sequence number among the backups of groups with this id.
-    pub(crate) number: u64,
-    pub(crate) index: Index,
-    /// The first 8 bytes of the hash of the cluster name.
-    cluster: u64,
-    pub(crate) formation: Uuid,
-    snapshot: Uuid,
-}
-
-impl Place {
-    pub(super) fn new(origin: &Origin, point: &SnapshotPoint, number: u64) -> Place {
-        Place {
-            group_id: point.group_id,
-            number,
-            index: point.index,
-            cluster: cluster_number(&origin.cluster),
-            formation: origin.formation,
-            snapshot: point.snapshot,
-        }
-    }
-
-    /// The place that a manifest belongs at. `named` is the one that its name gives, if any.
-    fn of(manifest: &BackupManifest, named: Option<&Place>) -> Place {
-        let number = match manifest.number {
-            0 => named.map_or(0, |place| place.number),
-            number => number,
-        };
-        Place::new(&manifest.origin, &manifest.snapshot.point, number)
-    }
-
-    /// Whether this backup is of another formation of the cluster, and has the number of `other` or
-    /// a later one.
-    pub(super) fn overtakes(&self, other: &Place) -> bool {
-        (self.cluster == other.cluster && self.formation != other.formation)
-            && self.number >= other.number
-    }
-
-    /// Identifies the state. Backups that overlap may each write a manifest of the same one.
-    pub(super) fn state(&self) -> (GroupId, u64, Uuid, Index) {
-        (self.group_id, self.cluster, self.formation, self.index)
-    }
-
-    pub(super) fn name(&self) -> String {
-        let Place { group_id, number, index, cluster, .. } = self;
-        let (formation, snapshot) = (hex(self.formation), hex(self.snapshot));
-        format!("{MANIFESTS}{group_id}-{number}-{index}-{cluster:016x}-{formation}-{snapshot}")
-    }
-
-    fn parse(name: &str) -> Option<Place> {
-        let mut parts = name.strip_prefix(MANIFESTS)?.split('-');
-        let uuid = |text| u128::from_str_radix(text, 16).ok().map(|id| Uuid(id.to_be_bytes()));
-        let place = Place {
-            group_id: parts.next()?.parse().ok()?,
-            number: parts.next()?.parse().ok()?,
-            index: parts.next()?.parse().ok()?,
-            cluster: u64::from_str_radix(parts.next()?, 16).ok()?,
-            formation: uuid(parts.next()?)?,
-            snapshot: uuid(parts.next()?)?,
-        };
-        (place.name() == name).then_some(place)
-    }
-}
-
-/// Picks the latest matching backup of the formation that was backed up last. Its index may be
-/// lower than that of an earlier backup, if all disks of the cluster were rolled back in between.
-fn choose(places: &[Place], suits: impl Fn(&Place) -> bool) -> Option<&Place> {
-    let formation = places.iter().rfind(|place| suits(place))?.formation;
-    let suiting = places.iter().filter(|place| place.formation == formation && suits(place));
-    suiting.max_by_key(|place| (place.number, place.index))
-}
-
-pub(super) fn cluster_number(name: &str) -> u64 {
-    BlockHash::of(name.as_bytes()).0.first_chunk().map_or(0, |first| u64::from_be_bytes(*first))
-}
-
-pub(super) fn block_name(hash: &BlockHash) -> String {
-    format!("{BLOCKS}{hash}")
-}
+/// The blocks that have been read, and were intact.
+pub(super) type IntactBlocks = BTreeSet<(Chain, BlockHash, u32)>;
 
 impl<'a> Archive<'a> {
-    pub(crate) fn new(storage: &'a dyn Storage) -> Archive<'a> {
+    /// The archive in a storage.
+    pub fn new(storage: &'a dyn Storage) -> Archive<'a> {
         Archive { storage }
     }
 
-    /// Lists the backups of all groups with this id, oldest first.
-    pub(crate) fn places(&self, group_id: GroupId) -> Result<Vec<Place>> {
-        let mut places = self.all_places()?;
-        places.retain(|place| place.group_id == group_id);
-        Ok(places)
+    /// The ids of the groups that have backups, deleted or not, in order.
+    pub fn groups(&self) -> Result<Vec<GroupId>> {
+        let mut listings = self.listings()?;
+        listings.retain(|_, it| it.places().next().is_some() || it.misnamed().is_some());
+        Ok(listings.into_keys().flatten().collect())
     }
 
-    pub(crate) fn all_places(&self) -> Result<Vec<Place>> {
-        let names = self.storage.list(MANIFESTS)?;
-        let mut places: Vec<Place> = names.iter().filter_map(|name| Place::parse(name)).collect();
-        places.sort_by_key(|place| (place.group_id, place.number, place.index, place.snapshot));
-        Ok(places)
+    /// The backups of a group id, oldest first. One that cannot be read is an error in the list.
+    pub fn backups_of(&self, group_id: GroupId) -> Result<Vec<Result<Backup>>> {
+        Ok(self.describe_all(&self.listing(group_id)?))
     }
 
-    /// Whether a backup that was listed has been removed since.
-    pub(super) fn has_lost(&self, place: &Place) -> Result<bool> {
-        let is_listed = self.all_places()?.contains(place);
-        Ok(!is_listed && !self.storage.get(&place.name(), &mut Vec::new())?)
-    }
-
-    /// An error for each object among the manifests whose name is not that of one.
-    pub(super) fn strays(&self) -> Result<Vec<Error>> {
-        let mut names = self.storage.list(MANIFESTS)?;
-        names.retain(|name| Place::parse(name).is_none());
-        let error_of = |name: &String| match self.decode(name) {
-            Ok(manifest) => self.misnamed(name, &Place::of(&manifest, None)),
-            Err(error) if error.code == Code::NewerFormat => error,
-            Err(error) => {
-                let message = format!(
-                    "{} is not named as a backup, and cannot be read as one: move it out of the \
-                     archive",
-                    self.display(name)
-                );
-                if error.is_temporary() {
-                    error
-                } else {
-                    Error::rejected(Code::Corrupted, message)
-                }
-            }
-        };
-        Ok(names.iter().map(error_of).collect())
-    }
-
-    /// Fails if a backup of the group has lost its name, and may be newer than `chosen`: the names
-    /// alone decide which is the newest. Reads all manifests of the group.
-    fn check_is_newest(&self, group_id: GroupId, chosen: Option<&Place>) -> Result<()> {
-        let names = self.storage.list(MANIFESTS)?;
-        for name in &names {
-            let named = Place::parse(name);
-            if named.as_ref().is_some_and(|it| it.group_id != group_id) {
-                continue;
-            }
-            let own = match self.decode(name) {
-                Ok(manifest) => Place::of(&manifest, named.as_ref()),
-                Err(error) if error.code == Code::NewerFormat && named.is_none() => {
-                    return Err(error)
-                }
-                Err(error) if error.code == Code::ResourceExhausted => return Err(error),
-                // An old backup that is damaged must not keep a newer one from being restored.
-                Err(_) => continue,
-            };
-            let is_older = own.number > 0 && chosen.is_some_and(|it| own.number < it.number);
-            if own.group_id == group_id && !is_older && !names.contains(&own.name()) {
-                return Err(self.misnamed(name, &own));
-            }
+    /// The newest backup of a group id that is not of a deleted generation. With `before_seconds`,
+    /// the newest one that was made no later than that. If its manifest is damaged, the call fails:
+    /// it never returns an older backup instead.
+    pub fn newest(&self, group_id: GroupId, before_seconds: Option<u64>) -> Result<Option<Backup>> {
+        let listing = self.listing(group_id)?;
+        if let Some(name) = listing.misnamed() {
+            return Err(self.stray(name));
         }
-        Ok(())
+        let is_early = |place: &Place| before_seconds.is_none_or(|it| place.made_at_seconds <= it);
+        let newest = listing.undeleted().rfind(is_early);
+        newest.map(|place| self.describe_place(place, &listing)).transpose()
     }
 
-    fn misnamed(&self, name: &str, own: &Place) -> Error {
-        let message = format!(
-            "{} is the manifest of another backup: that of group {} at index {}. Rename it to {}, \
-             or move it out of the archive if that file exists",
-            self.display(name),
-            own.group_id,
-            own.index,
-            self.display(&own.name())
-        );
-        Error::rejected(Code::Corrupted, message)
+    /// The backup with this [name](Backup::name). Fails with `NotFound` if there is none.
+    pub fn describe(&self, name: &str) -> Result<Backup> {
+        let place = parse(name)?;
+        self.describe_place(place, &self.listing(place.chain.group_id)?)
     }
 
-    fn display(&self, name: &str) -> String {
-        self.storage.display(&printable(name, NAME_BYTES_MAX))
+    /// Reads the whole backup with this name, and verifies the hash of each block.
+    pub fn verify_backup(&self, name: &str) -> Result<()> {
+        self.verify_place(parse(name)?, &mut IntactBlocks::new(), &|| Ok(()))
     }
 
-    /// Refuses a backup into the archive of another cluster, while someone can still choose a
-    /// different one. Finding or restoring it would be ambiguous. Returns the number of backups.
-    pub(crate) fn check_cluster(&self, cluster: &str) -> Result<usize> {
-        let (places, own) = (self.all_places()?, cluster_number(cluster));
-        let Some(other) = places.iter().find(|place| place.cluster != own) else {
-            return Ok(places.len());
-        };
-        let message = format!(
-            "the archive belongs to another cluster than '{cluster}', whose backup {} it has: use \
-             a separate archive for each cluster",
-            self.display(&other.name())
-        );
-        Err(Error::rejected(Code::InvalidArgument, message))
+    /// Whether a group id has a backup, intact or not, that is not of a deleted generation.
+    pub fn has_backups(&self, group_id: GroupId) -> Result<bool> {
+        let listing = self.listing(group_id)?;
+        Ok(listing.newest().is_some() || listing.misnamed().is_some())
     }
 
-    /// The latest backup of the formation that was backed up last, with an index below `before`
-    /// unless that is 0.
-    pub(super) fn newest_before(&self, group_id: GroupId, before: Index) -> Result<Option<Place>> {
-        let places = self.places_of_one_cluster(group_id)?;
-        let newest = places.last().map(|place| place.formation);
-        let suits = |place: &Place| {
-            Some(place.formation) == newest && (before == 0 || place.index < before)
-        };
-        let chosen = choose(&places, suits);
-        if before == 0 {
-            self.check_is_newest(group_id, chosen)?;
-        }
-        Ok(chosen.cloned())
+    /// The highest generation of a group id that was backed up or deleted; 0 if there is none.
+    pub fn generation_max(&self, group_id: GroupId) -> Result<u64> {
+        Ok(self.listing(group_id)?.generation_max())
     }
 
-    /// Selects the backup to restore a new group from; `index` 0 means the newest. Backups of the
-    /// same cluster are preferred.
-    pub(crate) fn restorable(
-        &self,
-        cluster: &str,
-        group_id: GroupId,
-        index: Index,
-    ) -> Result<Place> {
-        let mut places = self.places(group_id)?;
-        places.retain(|place| place.cluster == cluster_number(cluster));
-        if places.is_empty() {
-            places = self.places_of_one_cluster(group_id)?;
-        }
-        let chosen = choose(&places, |place| index == 0 || place.index == index);
-        if index == 0 || chosen.is_none() {
-            self.check_is_newest(group_id, chosen)?;
-        }
-        if let Some(place) = chosen {
-            return Ok(place.clone());
-        }
-        let message = match places.last() {
-            None => format!("the archive has no backup of group {group_id}"),
-            Some(last) => format!(
-                "the archive has no backup of group {group_id} at index {index} (`restore_index`); \
-                 the last one that was made has index {}",
-                last.index
-            ),
-        };
-        Err(Error::rejected(Code::InvalidArgument, message))
+    /// Notes durably that all generations of a group id up to this one are deleted. Their backups
+    /// stay, but none of them is the newest any more.
+    pub fn note_deletion(&self, group_id: GroupId, generation: u64) -> Result<()> {
+        self.storage.put(&Object::Deletion(group_id, generation).name(), &[])?;
+        self.storage.sync()
     }
 
-    /// Without a `formation`, only one formation may have a backup at `index`.
-    pub(super) fn remove(
-        &self,
-        group_id: GroupId,
-        formation: Option<Uuid>,
-        index: Index,
-    ) -> Result<()> {
-        let mut places = self.places_of_one_cluster(group_id)?;
-        places.retain(|place| place.index == index);
-        places.retain(|place| formation.is_none_or(|formation| place.formation == formation));
-        let Some(newest) = places.last() else { return Ok(()) };
-        if let Some(older) = places.iter().find(|place| place.formation != newest.formation) {
-            let message = format!(
-                "several formations of group {group_id} have a backup at index {index}, so nothing \
-                 was removed. Name the formation (`raftctl snapshot remove --formation`, or \
-                 `remove_of_formation` in Rust), or delete its manifest: the newest is {} with {}, \
-                 and an older one is {} with {}",
-                newest.formation,
-                self.storage.display(&newest.name()),
-                older.formation,
-                self.storage.display(&older.name())
-            );
+    /// Removes whole chains durably, oldest first. `folder` is a [chain](Backup::chain), or a
+    /// folder above it: that of a formation, or a group id. A backup that is added to one of these
+    /// chains meanwhile goes with it.
+    ///
+    /// **Errors**: `InvalidArgument` for the name of a single backup; `NotFound` if the folder has
+    /// no chain.
+    pub fn remove(&self, folder: &str) -> Result<()> {
+        self.folder(folder)?.chains().try_for_each(|chain| self.remove_chain(chain, &|| Ok(())))
+    }
+
+    /// How many backups [`remove`](Archive::remove) would remove. It has the same errors.
+    pub fn count(&self, folder: &str) -> Result<usize> {
+        Ok(self.folder(folder)?.places().count())
+    }
+
+    fn folder(&self, folder: &str) -> Result<Listing> {
+        if let Some(Place { chain, .. }) = Place::parse(folder) {
+            let message =
+                format!("a backup is removed only with all others of its chain, which is {chain}");
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
-        for place in &places {
-            self.storage.remove(&place.name())?;
+        let is_allowed = |it: char| it.is_ascii_hexdigit() || "-/".contains(it);
+        let is_folder = group_of(folder).is_some() && folder.chars().all(is_allowed);
+        let listing = if is_folder { self.listing(folder)? } else { Listing::default() };
+        if listing.chains().next().is_none() {
+            let folder = printable(folder, NAME_BYTES_MAX);
+            let message = format!("the archive has no chain in '{folder}'");
+            return Err(Error::rejected(Code::NotFound, message));
+        }
+        Ok(listing)
+    }
+
+    /// The manifests go first, so that an interruption leaves no backup without its blocks. The
+    /// next pass finds any manifest that was stored while its blocks were still there.
+    pub(super) fn remove_chain(&self, chain: Chain, proceed: Proceed) -> Result<()> {
+        for _ in 0..REMOVAL_PASSES_MAX {
+            let listing = self.listing(chain)?;
+            if listing.chains().next().is_none() {
+                return Ok(());
+            }
+            self.remove_objects(listing.places().map(Object::Manifest), proceed)?;
+            let blocks = listing.blocks(chain).map(|hash| Object::Block(chain, hash));
+            self.remove_objects(blocks, proceed)?;
+        }
+        let folder = self.display(&format!("{ROOT}{chain}"));
+        let message = format!("{folder} is not empty although its objects were removed: try again");
+        Err(Error::rejected(Code::Busy, message))
+    }
+
+    fn remove_objects(
+        &self,
+        objects: impl Iterator<Item = Object>,
+        proceed: Proceed,
+    ) -> Result<()> {
+        for object in objects {
+            proceed()?;
+            self.storage.remove(&object.name())?;
         }
         if is_on(Bug::RemoveABackupWithoutASync) {
             return Ok(());
@@ -290,82 +154,127 @@ impl<'a> Archive<'a> {
         self.storage.sync()
     }
 
-    fn places_of_one_cluster(&self, group_id: GroupId) -> Result<Vec<Place>> {
-        let places = self.places(group_id)?;
-        if places.windows(2).all(|pair| pair[0].cluster == pair[1].cluster) {
-            return Ok(places);
+    /// Lists the folder of a group id, or one below it.
+    pub(crate) fn listing(&self, folder: impl Display) -> Result<Listing> {
+        let mut listing = Listing::default();
+        for name in self.storage.list(&format!("{ROOT}{folder}/"))? {
+            listing.add(name);
         }
+        Ok(listing)
+    }
+
+    /// Lists the whole archive. `None` has the objects outside the folders of groups.
+    pub(super) fn listings(&self) -> Result<BTreeMap<Option<GroupId>, Listing>> {
+        let mut listings = BTreeMap::<_, Listing>::new();
+        for name in self.storage.list(ROOT)? {
+            listings.entry(name.strip_prefix(ROOT).and_then(group_of)).or_default().add(name);
+        }
+        Ok(listings)
+    }
+
+    /// Leaves out the backups that were removed since the listing.
+    pub(super) fn describe_all(&self, listing: &Listing) -> Vec<Result<Backup>> {
+        let backups = listing.places().map(|place| self.describe_place(place, listing));
+        let backups = backups.filter(|it| !it.as_ref().is_err_and(|it| it.code == Code::NotFound));
+        backups.chain(listing.strays().iter().map(|name| Err(self.stray(name)))).collect()
+    }
+
+    fn describe_place(&self, place: Place, listing: &Listing) -> Result<Backup> {
+        let is_deleted = listing.is_deleted(place.chain.generation());
+        Ok(Backup { is_deleted, ..self.manifest_at(place)?.backup() })
+    }
+
+    pub(super) fn stray(&self, name: &str) -> Error {
         let message = format!(
-            "the archive has backups of group {group_id} of several clusters, so it is not clear \
-             which is meant: use a separate archive for each cluster whose groups have the same \
-             ids"
+            "{} has a name that no object of an archive has: give it its name back, or move it out \
+             of the archive",
+            self.display(name)
         );
-        Err(Error::rejected(Code::InvalidArgument, message))
+        Error::rejected(Code::Corrupted, message)
     }
 
-    pub(crate) fn read_manifest(&self, place: &Place) -> Result<BackupManifest> {
-        let manifest = self.decode(&place.name())?;
-        match Place::of(&manifest, Some(place)) {
-            own if own == *place => Ok(manifest),
-            own => Err(self.misnamed(&place.name(), &own)),
+    /// **Errors**: `NotFound` if no backup has this name.
+    pub(crate) fn read_manifest(&self, name: &str) -> Result<BackupManifest> {
+        self.manifest_at(parse(name)?)
+    }
+
+    pub(super) fn manifest_at(&self, place: Place) -> Result<BackupManifest> {
+        let (name, mut content) = (Object::Manifest(place).name(), Vec::new());
+        if !self.storage.get(&name, &mut content)? {
+            return Err(not_found(&place.to_string()));
         }
+        BackupManifest::decode(&content, place, &self.display(&name))
     }
 
-    fn decode(&self, name: &str) -> Result<BackupManifest> {
-        let (mut content, shown) = (Vec::new(), self.display(name));
-        if !self.storage.get(name, &mut content)? {
-            let message = format!("{shown} is missing: the backup was removed a moment ago");
-            return Err(Error::rejected(Code::Corrupted, message));
-        }
-        BackupManifest::decode(&content, &shown)
-    }
-
-    /// Reads every block of a backup and verifies its hash. Calls `progress` with the
-    /// bytes read so far.
-    pub(super) fn verify(
+    /// Reads the manifest, and those of its blocks that are not `intact` yet. A read that indicates
+    /// damage is repeated once, since the read itself may have been at fault.
+    pub(super) fn verify_place(
         &self,
-        manifest: &BackupManifest,
-        progress: &mut dyn FnMut(u64),
+        place: Place,
+        intact: &mut IntactBlocks,
+        proceed: Proceed,
     ) -> Result<()> {
-        let (mut content, mut bytes) = (Buffer::default(), 0);
+        let (manifest, mut content) = (twice(|| self.manifest_at(place))?, Buffer::default());
         for block in manifest.snapshot.blocks.iter() {
-            self.read_block(block, &mut content)?;
-            bytes += u64::from(block.bytes);
-            progress(bytes);
+            let key = (place.chain, block.hash, block.bytes);
+            if !intact.contains(&key) {
+                proceed()?;
+                twice(|| self.read_block(&manifest, block, &mut content))?;
+                intact.insert(key);
+            }
         }
         Ok(())
     }
 
-    /// Reads a block into `content` and verifies its hash.
-    pub(crate) fn read_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
-        let name = block_name(&block.hash);
+    /// Reads a block of a backup into `content`, and verifies its hash.
+    pub(crate) fn read_block(
+        &self,
+        manifest: &BackupManifest,
+        block: &Block,
+        content: &mut Buffer,
+    ) -> Result<()> {
+        self.block_in(manifest.place.chain, block, content)
+    }
+
+    pub(super) fn block_in(&self, chain: Chain, block: &Block, content: &mut Buffer) -> Result<()> {
+        let name = Object::Block(chain, block.hash).name();
         content.reset(block.bytes as usize);
         let what = match self.storage.get(&name, content)? {
             true if Block::of(content) == *block => return Ok(()),
             true if BlockHash::of(content) == block.hash => {
-                let message = format!(
-                    "a manifest is damaged: it lists {} with {} bytes, which is intact and has {}. \
-                     Keep that file, and use another backup",
-                    self.storage.display(&name),
-                    block.bytes,
-                    content.len()
-                );
-                return Err(Error::rejected(Code::Corrupted, message));
+                "is intact, but the manifest is damaged: it gives another length"
             }
-            true => "is damaged: its content does not match the hash in its name. Delete it, then",
-            false => "is missing:",
+            true => "is damaged: its content does not match the hash in its name",
+            false => "is missing",
         };
-        let message = format!(
-            "{} {what} back up the group again, which writes it anew if the state still has it",
-            self.storage.display(&name)
-        );
+        let message = format!("{} {what}. The backups that need it are lost", self.display(&name));
         Err(Error::rejected(Code::Corrupted, message))
     }
 
-    /// The hashes of all blocks in the archive.
-    pub(crate) fn blocks(&self) -> Result<BTreeSet<BlockHash>> {
-        let names = self.storage.list(BLOCKS)?;
-        let hash = |name: &String| BlockHash::parse(name.strip_prefix(BLOCKS)?);
-        Ok(names.iter().filter_map(hash).collect())
+    fn display(&self, name: &str) -> String {
+        self.storage.display(&printable(name, NAME_BYTES_MAX))
     }
+}
+
+/// Whether a failed read may be the fault of that one object, such as a bad sector.
+pub(super) fn is_damage(error: &Error) -> bool {
+    matches!(error.code, Code::Corrupted | Code::Io)
+}
+
+fn twice<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
+    read().or_else(|error| if is_damage(&error) { read() } else { Err(error) })
+}
+
+fn group_of(folder: &str) -> Option<GroupId> {
+    folder.split('/').next()?.parse().ok()
+}
+
+fn parse(name: &str) -> Result<Place> {
+    Place::parse(name).ok_or_else(|| not_found(name))
+}
+
+fn not_found(name: &str) -> Error {
+    let name = printable(name, NAME_BYTES_MAX);
+    let message = format!("the archive has no backup '{name}': see `raftctl backups list`");
+    Error::rejected(Code::NotFound, message)
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message as _;
 
+use super::names::Place;
 use super::Backup;
+use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::directory::CLUSTER_BYTES_MAX;
 use crate::machine::MachineKind;
 use crate::replica::Membership;
@@ -27,59 +29,113 @@ pub(crate) struct Origin {
     /// Distinguishes the group from others with the same id.
     pub(crate) formation: Uuid,
     pub(crate) machine_kind: MachineKind,
+    /// What the catalog has recorded for the group; empty without one.
+    pub(crate) data: Bytes,
     /// Seconds since the Unix epoch; 0 if unknown.
     pub(crate) made_at_seconds: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupManifest {
+    pub(super) place: Place,
     pub(crate) origin: Origin,
-    /// The number in its name, which orders the backups; 0 if unknown.
-    pub(crate) number: u64,
-    /// Total size of the blocks that this backup added to the archive.
-    pub(crate) written_bytes: u64,
     pub(crate) snapshot: Manifest,
+    /// Total size of the blocks that this backup added to its chain.
+    written_bytes: u64,
+    /// The size of the chain's full backup.
+    full_bytes: u64,
+    /// The size of its increments, up to this one.
+    increments_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct Fields {
     #[prost(string, tag = "1")]
     cluster: String,
-    #[prost(bytes = "bytes", tag = "2")]
-    formation: Bytes,
+    #[prost(string, tag = "2")]
+    name: String,
     #[prost(uint32, tag = "3")]
     machine_kind: u32,
-    #[prost(uint64, tag = "4")]
-    made_at_seconds: u64,
+    #[prost(bytes = "bytes", tag = "4")]
+    data: Bytes,
     #[prost(uint64, tag = "5")]
     written_bytes: u64,
     #[prost(bytes = "bytes", tag = "6")]
     snapshot: Bytes,
     #[prost(uint64, tag = "7")]
-    number: u64,
+    full_bytes: u64,
+    #[prost(uint64, tag = "8")]
+    increments_bytes: u64,
 }
 
 impl BackupManifest {
+    /// An increment of `base`, or else a full backup.
+    pub(super) fn new(
+        place: Place,
+        origin: Origin,
+        snapshot: Manifest,
+        written_bytes: u64,
+        base: Option<&BackupManifest>,
+    ) -> BackupManifest {
+        // The manifests count, so that a chain also ends if its increments add no block.
+        let own_bytes = (snapshot.encode().len() + origin.data.len()) as u64;
+        let (full_bytes, increments_bytes) = match base {
+            None => (snapshot.stream_bytes + own_bytes, 0),
+            Some(it) => {
+                (it.full_bytes, it.increments_bytes.saturating_add(written_bytes + own_bytes))
+            }
+        };
+        BackupManifest { place, origin, snapshot, written_bytes, full_bytes, increments_bytes }
+    }
+
+    /// Whether the increments outweigh the full backup.
+    pub(super) fn ends_its_chain(&self) -> bool {
+        self.increments_bytes > self.full_bytes
+    }
+
+    /// Whether a backup of the same state with this membership would restore the same group.
+    pub(crate) fn describes(&self, membership: &Membership) -> bool {
+        let own = self.membership();
+        (voters(&own), own.machine_version()) == (voters(membership), membership.machine_version())
+    }
+
+    pub(crate) fn membership(&self) -> Membership {
+        // A replica has encoded it, or `decode` has checked it.
+        Membership::from_bytes(&self.snapshot.point.membership).unwrap_or_default()
+    }
+
+    /// Only the archive knows whether it `is_deleted`.
     pub(crate) fn backup(&self) -> Backup {
-        let point = &self.snapshot.point;
+        let (point, membership) = (&self.snapshot.point, self.membership());
         Backup {
             group_id: point.group_id,
             index: point.index,
             term: point.term,
             bytes: self.snapshot.stream_bytes,
             written_bytes: self.written_bytes,
+            name: self.place.to_string(),
+            chain: self.place.chain.to_string(),
+            cluster: self.origin.cluster.clone(),
+            formation: self.origin.formation,
+            generation: self.place.chain.generation(),
+            data: self.origin.data.clone(),
+            voters: voters(&membership),
+            machine_version: membership.machine_version(),
+            made_at_seconds: self.origin.made_at_seconds,
+            is_deleted: false,
         }
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let fields = Fields {
             cluster: self.origin.cluster.clone(),
-            formation: Bytes::copy_from_slice(&self.origin.formation.0),
+            name: self.place.to_string(),
             machine_kind: self.origin.machine_kind as u32,
-            made_at_seconds: self.origin.made_at_seconds,
+            data: self.origin.data.clone(),
             written_bytes: self.written_bytes,
             snapshot: self.snapshot.encode().into(),
-            number: self.number,
+            full_bytes: self.full_bytes,
+            increments_bytes: self.increments_bytes,
         };
         let mut bytes = Vec::with_capacity(HEAD_BYTES + fields.encoded_len() + CRC_BYTES);
         bytes.extend_from_slice(MAGIC);
@@ -91,18 +147,18 @@ impl BackupManifest {
     }
 
     /// Decodes a manifest, and checks all that a restore requires of it, whatever the program.
-    /// `place` names its object in error messages.
+    /// It was read from `place`, and `shown` names that in error messages.
     ///
     /// **Errors**: `Corrupted`; `NewerFormat`.
-    pub(super) fn decode(bytes: &[u8], place: &str) -> Result<BackupManifest> {
+    pub(super) fn decode(bytes: &[u8], place: Place, shown: &str) -> Result<BackupManifest> {
         let damaged = |what: &str| {
             let message =
-                format!("{place} is damaged: {what}. Its backup is lost: use another one");
+                format!("{shown} is damaged: {what}. Its backup is lost: use another one");
             Error::rejected(Code::Corrupted, message)
         };
         let newer = |what: String| {
             let message = format!(
-                "{place} has {what}, which this libraft does not know: use the newer one that \
+                "{shown} has {what}, which this libraft does not know: use the newer one that \
                  wrote it"
             );
             Error::rejected(Code::NewerFormat, message)
@@ -123,7 +179,7 @@ impl BackupManifest {
         }
         let fields = Fields::decode(&body[HEAD_BYTES..])
             .map_err(|error| damaged(&format!("it cannot be decoded ({error})")))?;
-        let snapshot = Manifest::decode(&fields.snapshot, place)?;
+        let snapshot = Manifest::decode(&fields.snapshot, shown)?;
         let membership = Membership::from_bytes(&snapshot.point.membership)
             .map_err(|error| damaged(&error.message))?;
         if membership.check_level(FEATURE_LEVEL).is_err() {
@@ -134,8 +190,17 @@ impl BackupManifest {
         {
             return Err(damaged("it lists one block with two lengths"));
         }
-        let formation = Uuid::from_slice(&fields.formation);
-        let formation = formation.ok_or_else(|| damaged("the formation has a wrong length"))?;
+        if fields.name != place.to_string() {
+            let message = format!(
+                "{shown} is the manifest of another backup, '{}': give it that name back, or move \
+                 it out of the archive",
+                printable(&fields.name, NAME_BYTES_MAX)
+            );
+            return Err(Error::rejected(Code::Corrupted, message));
+        }
+        if (snapshot.point.group_id, snapshot.point.index) != (place.chain.group_id, place.index) {
+            return Err(damaged("its snapshot contradicts its name"));
+        }
         let machine_kind = match fields.machine_kind {
             0 => MachineKind::InMemory,
             1 => MachineKind::Concurrent,
@@ -145,8 +210,15 @@ impl BackupManifest {
         if fields.cluster.len() > CLUSTER_BYTES_MAX {
             return Err(damaged("the name of the cluster is too long"));
         }
-        let Fields { cluster, made_at_seconds, written_bytes, number, .. } = fields;
-        let origin = Origin { cluster, formation, machine_kind, made_at_seconds };
-        Ok(BackupManifest { origin, number, written_bytes, snapshot })
+        let Fields { cluster, data, written_bytes, full_bytes, increments_bytes, .. } = fields;
+        let (formation, made_at_seconds) = (place.chain.formation, place.made_at_seconds);
+        let origin = Origin { cluster, formation, machine_kind, data, made_at_seconds };
+        Ok(BackupManifest { place, origin, snapshot, written_bytes, full_bytes, increments_bytes })
     }
+}
+
+/// On how many nodes a restore places the group. After a recovery, not all of them vote yet.
+fn voters(membership: &Membership) -> u64 {
+    membership.after_joint().members.iter().filter(|member| member.has_voters_place()).count()
+        as u64
 }

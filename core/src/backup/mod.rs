@@ -1,45 +1,41 @@
-//! Backups: copies of a group's state in an archive, which can be any [`Storage`].
+//! Backups: copies of a group's state in an archive, which can be any [`Storage`](crate::Storage).
 //!
-//! [`Group::backup`](crate::Group::backup) creates one while the group is running, and the option
-//! `backup_to` does so on a schedule. The functions in this module work without a node.
+//! [`Group::backup`](crate::Group::backup) makes one while the group runs, and the option
+//! `backup_to` does so on a schedule. [`Archive`], [`list`] and [`verify`] work without a node.
 //! See `docs/backups.md` for usage.
 //!
-//! Like a node's snapshot store, an archive holds *blocks* and *manifests*, but under different
-//! names, so one storage can serve as both. A block that several backups share is stored once.
+//! An archive consists of *chains*. A chain is a folder with one full backup of one group, and its
+//! increments. It needs nothing outside it, and is only ever deleted whole. So those who write and
+//! those who delete need neither a lock nor a clock.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::types::error::Result;
 use crate::types::ids::{GroupId, Index, Term, Uuid};
-use crate::types::storage::Storage;
 
 mod archive;
-mod candidates;
-mod claim;
+mod listing;
 mod manifest;
-mod mark;
-mod pending;
-mod prune;
-#[cfg(test)]
-mod prune_tests;
+mod names;
+mod outset;
 mod retention;
 #[cfg(test)]
 mod tests;
 mod upkeep;
 mod writer;
 
-pub(crate) use archive::{Archive, Place};
+pub use archive::Archive;
 pub(crate) use manifest::{BackupManifest, Origin};
-pub(crate) use mark::{Mark, Owner, Work};
-pub use prune::prune;
-pub(crate) use prune::{prune_beside_backups, PruneSchedule, Pruned};
-pub(crate) use retention::{
-    is_damage, read_with_retry, recheck_blocks, remove_expired, verify_blocks, Retention, Verdicts,
-};
-pub use upkeep::{list, verify, ArchivedBackup};
-pub(crate) use writer::{BackupContext, BackupWriter, ScheduledBackup};
+pub(crate) use names::{Chain, Place, ROOT};
+pub(crate) use outset::Outset;
+pub(crate) use retention::{Retention, Verdicts};
+pub use upkeep::{list, verify};
+pub(crate) use writer::BackupWriter;
+
+/// Fails if the work has been cancelled. It is called before each block.
+pub(crate) type Proceed<'a> = &'a dyn Fn() -> crate::types::error::Result<()>;
 
 /// A backup of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,55 +47,30 @@ pub struct Backup {
     pub index: Index,
     /// The term of that entry.
     pub term: Term,
+    /// The `data` with which a catalog has created the group.
+    pub data: Bytes,
     /// The length of the state in bytes.
     pub bytes: u64,
-    /// Bytes of the state that were written because the archive did not have them yet. 0 if
+    /// Bytes of the state that were written because its chain did not have them yet. 0 if
     /// nothing was applied since an earlier backup; [`Group::backup`](crate::Group::backup) then
     /// returns that backup.
     pub written_bytes: u64,
-}
-
-/// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit.
-/// Returns `None` if there is none. To go further back, pass the index of the previous result.
-///
-/// If the group was re-created, so that the archive has backups of several groups with this id,
-/// only the most recently backed up group is considered. [`list`] has all of them.
-///
-/// With `verify`, also reads the whole backup and verifies the hash of each block.
-///
-/// **Threads**: blocks while the archive is read. **Errors**: `InvalidArgument` if the archive has
-/// backups of this group from several clusters; `Corrupted`, which names the damaged object;
-/// `NewerFormat`; any error from the archive.
-pub fn find(
-    archive: &dyn Storage,
-    group_id: GroupId,
-    before_index: Index,
-    verify: bool,
-) -> Result<Option<Backup>> {
-    let archive = Archive::new(archive);
-    let Some(place) = archive.newest_before(group_id, before_index)? else { return Ok(None) };
-    let manifest = archive.read_manifest(&place)?;
-    if verify {
-        archive.verify(&manifest, &mut |_| ())?;
-    }
-    Ok(Some(manifest.backup()))
-}
-
-/// Removes the backup of a group at `index`, if it exists. Other backups may share its blocks, so
-/// they stay in the archive until [`prune()`] removes the unreferenced ones.
-///
-/// **Threads**: blocks until the removal is durable. **Errors**: as [`find`]; `InvalidArgument` if
-/// several formations have a backup at `index`, as they may after a restore.
-pub fn remove(archive: &dyn Storage, group_id: GroupId, index: Index) -> Result<()> {
-    Archive::new(archive).remove(group_id, None, index)
-}
-
-/// Like [`remove`], but only for one formation of the group, as [`list`] reports it.
-pub fn remove_of_formation(
-    archive: &dyn Storage,
-    group_id: GroupId,
-    formation: Uuid,
-    index: Index,
-) -> Result<()> {
-    Archive::new(archive).remove(group_id, Some(formation), index)
+    /// Identifies the backup in its archive.
+    pub name: String,
+    /// The folder of its chain: a full backup and its increments, which are removed together.
+    pub chain: String,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The formation of the group: see [`GroupStatus`](crate::GroupStatus).
+    pub formation: Uuid,
+    /// The group's generation; 0 unless a catalog has created it.
+    pub generation: u64,
+    /// How many voters the group had.
+    pub voters: u64,
+    /// The version of the state machine.
+    pub machine_version: u64,
+    /// When it was made, in seconds since the Unix epoch; 0 if unknown.
+    pub made_at_seconds: u64,
+    /// Whether a catalog has deleted this generation of the group since.
+    pub is_deleted: bool,
 }

@@ -1,19 +1,15 @@
 //! Writes a backup in this order: blocks, sync, manifest, sync. So a manifest never references a
 //! block that could be lost in a power cut.
+//!
+//! The backup succeeds only if its chain is still the newest after that. A retention removes only
+//! chains that are older than a backup it has seen, so it counts this one before it removes it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::archive::{block_name, Archive, Place};
-use super::candidates::Candidates;
-use super::claim::Claim;
-use super::manifest::{BackupManifest, Origin};
-use super::mark::{list_marks, Mark, Work};
-use super::pending::{put_with_draft, Removal};
-use super::Backup;
+use super::names::{Object, Place};
+use super::{Archive, Backup, BackupManifest, Origin, Outset};
 use crate::deliberate::{is_on, Bug};
-use crate::os::lock::Mutex;
-use crate::replica::Membership;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::BlockSink;
@@ -22,51 +18,20 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
-/// How often a backup lists the marks while a prune is removing a block that it needs. The prune
-/// makes four more calls for that.
-const REMOVAL_LISTINGS_MAX: usize = 32;
-
-/// What a backup or a prune needs from the runtime.
-pub(crate) trait BackupContext: Send {
-    /// Fails if the backup has been cancelled. Called before each block.
-    fn check_not_cancelled(&self) -> Result<()>;
-    /// Seconds since the Unix epoch; 0 if unknown.
-    fn unix_seconds(&self) -> u64;
-    /// Waits for some milliseconds.
-    fn pause(&self) {}
-    /// Whether the group has `backup_to`.
-    fn has_schedule(&self) -> bool {
-        false
-    }
-}
-
-/// What the schedule has prepared for a backup.
-#[derive(Clone)]
-pub(crate) struct ScheduledBackup {
-    /// Written before the state is saved, so that no prune can make that work useless.
-    pub(crate) mark: Arc<Mutex<Mark>>,
-    /// The blocks to write again, although the archive lists them.
-    pub(crate) damaged: BTreeSet<BlockHash>,
-    /// The group's newest backup, if it is of this formation.
-    pub(crate) previous: Option<BackupManifest>,
-}
-
 /// A backup in progress. It keeps the hashes of all blocks in memory. If it is dropped unfinished,
-/// its blocks stay in the archive, and the next backup reuses them.
+/// its blocks stay in its chain, and the next backup reuses them.
 pub(crate) struct BackupWriter {
-    archive: Arc<dyn Storage>,
+    storage: Arc<dyn Storage>,
+    /// Fails if the backup has been cancelled.
+    proceed: Box<dyn Fn() -> Result<()> + Send>,
     origin: Origin,
     point: SnapshotPoint,
-    /// The sequence number of this backup in the archive: see [`Place`].
-    number: u64,
-    context: Box<dyn BackupContext>,
-    mark: Arc<Mutex<Mark>>,
-    scheduled: Option<ScheduledBackup>,
-    /// The blocks that may be removed at any moment.
-    removals: Vec<Removal>,
-    /// Those of the prunes in progress.
-    candidates: Vec<Candidates>,
-    /// The blocks that the archive has.
+    place: Place,
+    /// The newest backup at the outset.
+    newest: Option<Place>,
+    /// The backup of which this one is an increment.
+    base: Option<BackupManifest>,
+    /// The blocks that the chain has.
     present: BTreeSet<BlockHash>,
     blocks: Vec<Block>,
     stream_bytes: u64,
@@ -76,54 +41,39 @@ pub(crate) struct BackupWriter {
 impl BackupWriter {
     /// `id` identifies this call, because two backups of the same snapshot may run concurrently.
     pub(crate) fn begin(
-        archive: Arc<dyn Storage>,
+        storage: Arc<dyn Storage>,
+        outset: &Outset,
         id: Uuid,
         origin: Origin,
         point: SnapshotPoint,
-        number: u64,
-        context: Box<dyn BackupContext>,
-        scheduled: Option<ScheduledBackup>,
+        proceed: Box<dyn Fn() -> Result<()> + Send>,
     ) -> Result<BackupWriter> {
-        Archive::new(&*archive).check_cluster(&origin.cluster)?;
-        let mark = match &scheduled {
-            Some(scheduled) => scheduled.mark.clone(),
-            None => {
-                let mark = Mark::put(&*archive, Work::Backup, id, &|| context.unix_seconds());
-                Arc::new(Mutex::new(mark.map_err(|error| not_written("", error))?))
-            }
-        };
-        let (present, blocks, stream_bytes, written_bytes) = Default::default();
-        let removals = mark.lock().take_removals();
-        let candidates = mark.lock().take_candidates();
-        let mut writer = BackupWriter {
-            archive,
+        let id = crc32c::crc32c(&id.0);
+        let chain = outset.next_chain(origin.formation, id);
+        let base = outset.previous(origin.formation).filter(|it| it.place.chain == chain).cloned();
+        let number = base.as_ref().map_or(1, |base| base.place.number.saturating_add(1));
+        let made_at_seconds = origin.made_at_seconds;
+        let place = Place { chain, index: point.index, number, made_at_seconds, id };
+        let present = Archive::new(&*storage).listing(chain)?.blocks(chain).collect();
+        Ok(BackupWriter {
+            storage,
+            proceed,
             origin,
             point,
-            number,
-            context,
-            mark,
-            scheduled,
-            removals,
-            candidates,
+            place,
+            newest: outset.newest(),
+            base,
             present,
-            blocks,
-            stream_bytes,
-            written_bytes,
-        };
-        // From here on, the mark keeps a prune from removing other blocks than its candidates.
-        writer.present = Archive::new(&*writer.archive).blocks()?;
-        if let Some(scheduled) = &writer.scheduled {
-            writer.present.retain(|hash| !scheduled.damaged.contains(hash));
-        }
-        Ok(writer)
+            blocks: Vec::new(),
+            stream_bytes: 0,
+            written_bytes: 0,
+        })
     }
 
-    /// Adds the next block of the state. Returns whether the archive has it. If not,
-    /// `put` must follow.
+    /// Adds the next block of the state. Returns whether the chain has it. If not, `put` must
+    /// follow.
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
-        self.context.check_not_cancelled()?;
-        self.mark.lock().renew(&*self.archive, self.context.unix_seconds())?;
-        self.protect(block.hash)?;
+        (self.proceed)()?;
         if self.blocks.len() == BLOCKS_MAX {
             let message =
                 format!("a backup has at most {BLOCKS_MAX} blocks, and this one has more");
@@ -134,153 +84,64 @@ impl BackupWriter {
         Ok(self.present.contains(&block.hash))
     }
 
-    /// Makes sure that no prune removes the block from now on.
-    fn protect(&mut self, hash: BlockHash) -> Result<()> {
-        let mut is_candidate = false;
-        for candidates in &mut self.candidates {
-            is_candidate |= candidates.pin(&*self.archive, &hash)?;
-        }
-        if is_candidate {
-            self.present.remove(&hash);
-            self.removals.retain(|removal| removal.hash != hash);
-            self.removals.extend(self.lasting_removal(hash)?);
-        }
-        let removal = self.removals.iter().find(|removal| removal.hash == hash);
-        removal.map_or(Ok(()), |removal| Err(removal.refusal(&*self.archive)))
-    }
-
-    /// The removal of a pinned block, if one is under way and does not end soon.
-    fn lasting_removal(&self, hash: BlockHash) -> Result<Option<Removal>> {
-        for listings in 1.. {
-            let names = list_marks(&*self.archive)?;
-            match names.iter().filter_map(|name| Removal::parse(name)).find(|it| it.hash == hash) {
-                None => break,
-                Some(it) if it.has_failed() || listings == REMOVAL_LISTINGS_MAX => {
-                    return Ok(Some(it))
-                }
-                Some(_) => self.context.pause(),
-            }
-        }
-        Ok(None)
-    }
-
     /// Stores the content of a block that was added.
     pub(crate) fn put(&mut self, hash: BlockHash, content: &[u8]) -> Result<()> {
-        self.put_object(&block_name(&hash), content)?;
+        self.put_object(Object::Block(self.place.chain, hash), content)?;
         self.present.insert(hash);
         self.written_bytes += content.len() as u64;
         Ok(())
     }
 
-    /// Completes the backup. It is durable on return.
-    pub(crate) fn finish(mut self) -> Result<Backup> {
+    /// The blocks that were added.
+    pub(crate) fn blocks(&self) -> &[Block] {
+        &self.blocks
+    }
+
+    /// Completes the backup, which is durable on return. `None` if another backup or a removal has
+    /// come in between, so that it must begin again.
+    pub(crate) fn finish(mut self) -> Result<Option<Backup>> {
+        let blocks = Arc::new(std::mem::take(&mut self.blocks));
         if !is_on(Bug::NameBlocksBeforeTheyAreDurable) {
             self.sync()?;
         }
-        let manifest = BackupManifest {
-            number: self.number,
-            written_bytes: self.written_bytes,
-            snapshot: Manifest {
-                point: self.point.clone(),
-                stream_bytes: self.stream_bytes,
-                blocks: Arc::new(std::mem::take(&mut self.blocks)),
-            },
-            origin: self.origin.clone(),
-        };
-        let place = Place::new(&self.origin, &self.point, self.number);
-        self.check_not_overtaken(&place)?;
-        if let Some(previous) = self.previous_with_state_of(&manifest) {
-            return Ok(Backup { written_bytes: self.written_bytes, ..previous.backup() });
-        }
-        let has_displaced_another = self.mark.lock().has_displaced_another();
-        if has_displaced_another && !self.has_blocks_of(&manifest)? {
-            let message = "a prune that was presumed dead has removed a block that the backup \
-                           needs: try again";
-            return Err(Error::rejected(Code::Busy, message));
-        }
-        let name = place.name();
-        self.put_manifest(&name, &manifest.encode())?;
-        self.sync()?;
-        // A prune removes a stale mark before it lists the manifests. So either it has seen this
-        // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,
-        // so it is removed only if a block is gone.
-        let expiry = self.mark.lock().expiry(&*self.archive)?;
-        if let Some(error) = expiry {
-            if !self.has_blocks_of(&manifest)? {
-                self.archive.remove(&name)?;
+        let (archive, chain) = (Archive::new(&*self.storage), self.place.chain);
+        // A new chain displaces all others, which may have got a newer state since the outset.
+        if self.base.is_none() {
+            let newest = archive.listing(chain.group_id)?.newest();
+            if newest != self.newest && newest.is_some_and(|newest| newest.chain != chain) {
+                return Ok(None);
             }
-            return Err(error);
         }
-        Ok(manifest.backup())
-    }
+        let snapshot =
+            Manifest { point: self.point.clone(), stream_bytes: self.stream_bytes, blocks };
+        let (origin, base) = (self.origin.clone(), self.base.as_ref());
+        let manifest = BackupManifest::new(self.place, origin, snapshot, self.written_bytes, base);
+        self.put_object(Object::Manifest(self.place), &manifest.encode())?;
+        self.sync()?;
 
-    /// Internal entries, such as that of a new leader, raise the index of an idle group. A second
-    /// backup of its state would push an older state out of the retention.
-    fn previous_with_state_of(&self, manifest: &BackupManifest) -> Option<&BackupManifest> {
-        let version = |manifest: &BackupManifest| {
-            let membership = Membership::from_bytes(&manifest.snapshot.point.membership);
-            membership.ok().map(|membership| membership.machine_version())
-        };
-        self.scheduled.as_ref()?.previous.as_ref().filter(|previous| {
-            previous.snapshot.blocks == manifest.snapshot.blocks
-                && version(previous) == version(manifest)
-        })
-    }
-
-    fn put_manifest(&self, name: &str, content: &[u8]) -> Result<()> {
-        let (archive, mut claim) = (&*self.archive, None);
-        let stamp = (self.mark.lock().id(), self.context.unix_seconds());
-        let check = || {
-            self.mark.lock().check(archive)?;
-            let clock = || self.context.unix_seconds();
-            Claim::take(archive, &self.origin.cluster, stamp.0, &clock).map(|taken| claim = taken)
-        };
-        let stored = put_with_draft(
-            archive,
-            stamp,
-            (name, content),
-            &|name, content| self.put_object(name, content),
-            check,
-        );
-        let may_arrive = stored.as_ref().is_err_and(|error| error.code != Code::NoSpace);
-        claim.filter(|_| !may_arrive).inspect(|claim| claim.release(archive));
-        stored
-    }
-
-    fn has_blocks_of(&self, manifest: &BackupManifest) -> Result<bool> {
-        let present = Archive::new(&*self.archive).blocks()?;
-        Ok(manifest.snapshot.blocks.iter().all(|block| present.contains(&block.hash)))
-    }
-
-    /// Fails if another formation was backed up since the archive was listed. That one may be the
-    /// successor of this one, and a restore could not tell which of the two backups is newer.
-    fn check_not_overtaken(&self, own: &Place) -> Result<()> {
-        let places = Archive::new(&*self.archive).places(own.group_id)?;
-        if !places.iter().any(|place| place.overtakes(own)) {
-            return Ok(());
+        let listing = archive.listing(chain.group_id)?;
+        if !listing.has_blocks(chain, &manifest.snapshot.blocks) {
+            // The chain was removed meanwhile, perhaps too early to take the manifest with it.
+            self.storage.remove(&Object::Manifest(self.place).name())?;
+            return self.sync().map(|()| None);
         }
-        let message = "another formation of the group was backed up into this archive in the \
-                       meantime: try again, or use another archive";
-        Err(Error::rejected(Code::Busy, message))
+        if listing.newest().is_none_or(|newest| newest.chain != chain) {
+            return Ok(None);
+        }
+        let backup = manifest.backup();
+        let Backup { group_id: group, index, bytes, written_bytes, name, .. } = &backup;
+        tracing::info!(group, index, bytes, written_bytes, name, "a backup is stored");
+        Ok(Some(backup))
     }
 
-    fn put_object(&self, name: &str, content: &[u8]) -> Result<()> {
-        let place = || format!("{}: ", self.archive.display(name));
-        self.archive.put(name, content).map_err(|error| not_written(&place(), error))
+    fn put_object(&self, object: Object, content: &[u8]) -> Result<()> {
+        let name = object.name();
+        let place = || format!("{}: ", self.storage.display(&name));
+        self.storage.put(&name, content).map_err(|error| not_written(&place(), error))
     }
 
     fn sync(&self) -> Result<()> {
-        self.archive.sync().map_err(|error| not_written("the archive was not synced: ", error))
-    }
-}
-
-impl Drop for BackupWriter {
-    fn drop(&mut self) {
-        // The schedule removes its own mark.
-        if self.scheduled.is_none() {
-            let removed = self.mark.lock().remove(&*self.archive, &*self.context);
-            removed.unwrap_or_else(|error| tracing::warn!("{}", error.message));
-        }
+        self.storage.sync().map_err(|error| not_written("the archive was not synced: ", error))
     }
 }
 

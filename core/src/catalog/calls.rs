@@ -1,28 +1,30 @@
 //! The calls of a catalog, from the program and from `raftctl`. Each records its decision in one
 //! entry, and then only waits: the nodes carry it out whether or not the caller lives.
 
-use std::sync::OnceLock;
-
 use serde::{Deserialize, Serialize};
 
-use super::adoption::Adoption;
-use super::agent::Agent;
-use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
+use super::agent::{Agent, Condition};
+use super::creation::Intent;
+use super::group::{checked, CatalogGroup, GroupSpec};
+use super::placement::is_loading;
+use super::restore::{Fate, Selection};
 use super::state::{Command, Progress, Record};
 use crate::store::command::{decode, encode};
-use crate::types::charter::{Charter, Generation, Site};
-use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
+use crate::types::charter::Generation;
+use crate::{Bytes, Code, Error, GroupId, NodeId, Outcome, ProblemKind, Result};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
-
-/// Not generic, since each copy of a wait adds kilobytes to the library.
-type Condition<'a> = &'a (dyn Fn(&Record) -> bool + Sync);
 
 /// A call. Its answer is a list of groups: the one that it concerns, or all.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
     Create(GroupSpec),
+    /// See [`Intent`] for these two.
+    StartEmpty(GroupSpec),
+    Restore(GroupSpec),
+    /// It has another answer: see [`Request::decode_plan`].
+    PlanRestore(Selection),
     Move {
         group_id: GroupId,
         from: NodeId,
@@ -40,11 +42,9 @@ pub enum Request {
         group_id: GroupId,
         node_id: NodeId,
     },
-    /// Replaces the group by the replica that was recovered on this node.
-    Adopt(GroupId),
     /// The replicas that nodes are yet to delete. Each has its node in `leaving`.
     ListEvicted,
-    /// The one call with another answer: see [`Request::decode_own`].
+    /// It has another answer: see [`Request::decode_own`].
     Own,
 }
 
@@ -56,6 +56,11 @@ impl Request {
 
     /// The answer of the control handler.
     pub fn decode_answer(answer: &[u8]) -> Result<Vec<CatalogGroup>> {
+        decode(answer).ok_or_else(other_version)
+    }
+
+    /// What a restore would do about each group id.
+    pub fn decode_plan(answer: &[u8]) -> Result<Vec<(GroupId, Fate)>> {
         decode(answer).ok_or_else(other_version)
     }
 
@@ -72,7 +77,12 @@ fn other_version() -> Error {
 impl Agent {
     pub async fn serve(&self, request: &[u8]) -> Result<Bytes> {
         let groups = match decode(request).ok_or_else(other_version)? {
-            Request::Create(spec) => vec![self.create(spec).await?],
+            Request::Create(spec) => vec![self.create(spec, Intent::Create).await?],
+            Request::StartEmpty(spec) => vec![self.create(spec, Intent::StartEmpty).await?],
+            Request::Restore(spec) => vec![self.create(spec, Intent::Restore).await?],
+            Request::PlanRestore(selection) => {
+                return Ok(encode(&self.plan_restore(selection).await?))
+            }
             Request::Move { group_id, from, to } => vec![self.replace(group_id, from, to).await?],
             Request::SetMembers { group_id, members } => {
                 vec![self.set_members(group_id, members).await?]
@@ -81,7 +91,6 @@ impl Agent {
                 self.delete(id, Some(generation)).await.map(|()| Vec::new())?
             }
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
-            Request::Adopt(group_id) => vec![self.adopt(group_id).await?],
             Request::Own => return Ok(encode(&(self.group.group_id(), self.counts().2))),
             Request::List => self.list().await?,
             Request::ListEvicted => {
@@ -97,86 +106,6 @@ impl Agent {
         // This may take milliseconds, so it leaves the event loop.
         self.scheduler.sleep(std::time::Duration::ZERO).await?;
         Ok(self.applied.state().records().map(|(id, record)| record.to_public(id)).collect())
-    }
-
-    pub async fn create(&self, spec: GroupSpec) -> Result<CatalogGroup> {
-        let GroupSpec { group_id, members, data, machine_version } = spec;
-        GroupOptions { machine_version, ..GroupOptions::new(group_id) }.check()?;
-        if data.len() > DATA_BYTES_MAX {
-            let message = format!("`data` has {} bytes, but may have {DATA_BYTES_MAX}", data.len());
-            return Err(Error::rejected(Code::TooLarge, message));
-        }
-        let exists =
-            |why: &str| Error::rejected(Code::GroupExists, format!("group {group_id} {why}"));
-        if group_id == self.group.group_id() {
-            return Err(exists("is the catalog itself: choose another id"));
-        }
-        if self.has_ordinary_group(group_id) {
-            return Err(exists("is on this node, outside the catalog: choose another id"));
-        }
-        self.read().await?;
-        if self.applied.state().record(group_id).is_some() {
-            self.wait_created(group_id).await?;
-            return Err(exists("exists already"));
-        }
-        let founders = self.founders(checked(members.clone())?).await?;
-        self.check_majority_has_space(members, "the group")?;
-        // From the clock, so that a catalog that was restored or formed anew reuses none.
-        let generation = self.scheduler.unix_time().as_millis().try_into().unwrap_or(0);
-        let charter = Charter { generation, founders, machine_version };
-        let created = self.propose(Command::Create { group_id, charter, data }).await?;
-        let Some(generation) = created else {
-            self.wait_created(group_id).await?;
-            return Err(exists("exists already"));
-        };
-        self.wait_serving(group_id, generation, "was created", &|_| false).await
-    }
-
-    /// Waits until a new group has settled, and for this node's replica, which that does not need.
-    /// Also ends when that replica fails, or the record `is_enough`.
-    async fn wait_serving(
-        &self,
-        group_id: GroupId,
-        generation: Generation,
-        decided: &str,
-        is_enough: Condition<'_>,
-    ) -> Result<CatalogGroup> {
-        let failure = OnceLock::new();
-        let ends = |record: &Record| match self.has_started(group_id, record) {
-            Ok(has_started) => has_started && record.is_settled() || is_enough(record),
-            Err(error) => {
-                failure.get_or_init(|| error);
-                true
-            }
-        };
-        let waited = self.wait_record(group_id, generation, decided, &ends).await;
-        let Some(Error { code, message, .. }) = failure.into_inner() else { return waited };
-        let message =
-            format!("group {group_id} {decided}, but does not serve on this node: {message}");
-        Err(Error::unknown(code, message))
-    }
-
-    /// Waits for another call's creation. This call may be its repetition, whose caller then relies
-    /// on the group. A change of its members has no time limit, so that is not awaited.
-    async fn wait_created(&self, group_id: GroupId) -> Result<()> {
-        let generation = self.applied.state().record(group_id).map(|it| it.charter.generation);
-        let Some(generation) = generation else { return Ok(()) };
-        let is_moving = |record: &Record| !record.is_settled() && !record.is_forming();
-        self.wait_serving(group_id, generation, "exists already", &is_moving).await.map(drop)
-    }
-
-    /// Whether this node's replica of a group has applied an entry, if the node is to have one.
-    ///
-    /// **Errors**: why the replica has failed, or that it was stopped before that entry.
-    fn has_started(&self, group_id: GroupId, record: &Record) -> Result<bool> {
-        // In this order, since a start ends only when its replica exists.
-        let (generation, is_pending) = (record.charter.generation, self.is_pending(group_id));
-        match self.node.group(group_id).filter(|it| it.generation() == generation) {
-            _ if !record.is_on(self.node_id()) => Ok(true),
-            Some(replica) => replica.has_started(),
-            None if is_pending => Ok(false),
-            None => self.node.inventory().had_started(group_id, generation),
-        }
     }
 
     pub async fn replace(&self, id: GroupId, from: NodeId, to: NodeId) -> Result<CatalogGroup> {
@@ -218,6 +147,11 @@ impl Agent {
         is_done: impl Fn(&[NodeId]) -> bool,
     ) -> Result<CatalogGroup> {
         let first = self.read_record(group_id).await?;
+        if first.is_lost() {
+            let message =
+                format!("group {group_id} is lost: restore it from a backup, or delete it");
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
         let (generation, mut record) = (first.charter.generation, first);
         while let Some(members) = choose(&record)? {
             // A node that has left the catalog can stay in a group, until it is moved too.
@@ -243,12 +177,6 @@ impl Agent {
             return Err(Error::unknown(Code::Overwritten, message));
         }
         Ok(group)
-    }
-
-    async fn adopt(&self, group_id: GroupId) -> Result<CatalogGroup> {
-        let record = self.read_record(group_id).await?;
-        Adoption { agent: self, group_id, record: &record }.run().await?;
-        self.wait_settled(group_id, record.charter.generation, "is adopted").await
     }
 
     async fn probe(&self, group_id: GroupId, node_id: NodeId) -> Result<CatalogGroup> {
@@ -304,6 +232,7 @@ impl Agent {
         self.read().await?;
         let Some(record) = self.applied.state().record(group_id).cloned() else {
             // The call may be a repetition, whose caller then relies on the free space.
+            self.try_noting(group_id).await;
             self.wait_evicted(group_id, Vec::new(), Generation::MAX).await?;
             return Err(not_found(group_id));
         };
@@ -314,8 +243,14 @@ impl Agent {
             return Err(Error::rejected(Code::GroupExists, message));
         }
         let deleted = self.propose(Command::Delete { group_id, generation }).await?;
+        self.try_noting(group_id).await;
         self.wait_evicted(group_id, record.nodes().collect(), generation).await?;
         deleted.map(drop).ok_or_else(|| not_found(group_id))
+    }
+
+    /// Trouble with the archive fails no deletion: the catalog's leader repeats the note.
+    async fn try_noting(&self, group_id: GroupId) {
+        let _ = self.note_deletion(group_id).await;
     }
 
     /// Waits until no node that can be reached has a replica of a generation up to `last`.
@@ -359,9 +294,9 @@ impl Agent {
         record.is_settled() && (!record.is_on(self.node_id()) || runs())
     }
 
-    /// Waits until the record of a group `ends` the wait. Each report of the group's leader
+    /// Waits until the record of a group `ends` the wait. Each report of the group's members
     /// restarts the timeout.
-    async fn wait_record(
+    pub async fn wait_record(
         &self,
         group_id: GroupId,
         generation: Generation,
@@ -382,6 +317,7 @@ impl Agent {
                 Some(Some((Record { progress: Progress::Stalled(_, why), .. }, _))) => break why,
                 Some(Some((record, _))) => last = Some(record.progress),
                 Some(None) => return Err(deleted_since(group_id, decided)),
+                None if self.replica(group_id, |_| true).is_some_and(|it| is_loading(&it)) => {}
                 None => break self.describe_delay(group_id),
             }
         };
@@ -411,9 +347,11 @@ impl Agent {
         }
         let state = self.applied.state();
         let replica = self.node.group(group_id).filter(|it| it.charter.is_some());
-        if let Some((replica, _)) = replica.zip(state.record(group_id).filter(|it| it.is_settled()))
-        {
-            let problems = replica.health().0.into_iter().map(|problem| problem.message);
+        let problems = replica.map(|replica| replica.health().0).unwrap_or_default();
+        let lacks_backup = problems.iter().any(|it| it.kind == ProblemKind::BackupUnavailable);
+        let is_settled = state.record(group_id).is_some_and(Record::is_settled);
+        if lacks_backup || is_settled && !problems.is_empty() {
+            let problems = problems.into_iter().map(|problem| problem.message);
             return format!("on this node, {}", Vec::from_iter(problems).join("; "));
         }
         if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {
@@ -435,9 +373,8 @@ impl Agent {
         };
         let advice = format!(
             "it may fail to start on its members, wait for other moves to the same nodes, have no \
-             leader or no disk space, have a leader that is cut off from the catalog (`raftctl \
-             drain`), or have been recovered and not adopted: the health of the nodes {nodes:?} \
-             says which"
+             leader or no disk space, or have a leader that is cut off from the catalog (`raftctl \
+             drain`): the health of the nodes {nodes:?} says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }
@@ -446,42 +383,6 @@ impl Agent {
         self.read().await?;
         self.applied.state().record(group_id).cloned().ok_or_else(|| not_found(group_id))
     }
-
-    /// Only these directories can found the group, so a majority of them must exist. Waits for
-    /// nodes that have just started, or that the catalog is taking back.
-    async fn founders(&self, members: Vec<NodeId>) -> Result<Vec<Site>> {
-        let (end, mut backoff) = (self.deadline(), self.backoff());
-        loop {
-            let sites = members.iter().map(|node_id| self.site_of(*node_id));
-            let sites: Vec<Site> = sites.collect::<Result<_>>()?;
-            let is_away = |it: &&Site| self.node.reach(it.node_id) != Some(Uuid(it.incarnation));
-            let away: Vec<NodeId> = sites.iter().filter(is_away).map(|it| it.node_id).collect();
-            if 2 * away.len() < sites.len() {
-                return Ok(sites);
-            }
-            if end.has_passed() {
-                let message = format!(
-                    "a majority of the members must run, but the nodes {away:?} cannot be reached, \
-                     or were emptied and have not returned to the catalog"
-                );
-                return Err(Error::rejected(Code::Unreachable, message));
-            }
-            backoff.pause().await?;
-        }
-    }
-}
-
-/// Sorts a list of members.
-fn checked(mut members: Vec<NodeId>) -> Result<Vec<NodeId>> {
-    members.sort_unstable();
-    let message = match members.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(pair) => format!("`members` names node {} twice", pair[0]),
-        None if (1..=MEMBERS_MAX).contains(&members.len()) => return Ok(members),
-        None => {
-            format!("`members` names {} nodes, but must name 1 to {MEMBERS_MAX}", members.len())
-        }
-    };
-    Err(Error::rejected(Code::InvalidArgument, message))
 }
 
 fn not_found(group_id: GroupId) -> Error {

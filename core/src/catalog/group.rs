@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::machine::{MachineError, MachineResult, Reply};
-use crate::{Bytes, GroupId, GroupOptions, Machine, NodeId};
+use crate::{Bytes, Code, Error, GroupId, GroupOptions, Machine, NodeId, Result};
 
 /// The longest `data` of a group.
 pub const DATA_BYTES_MAX: usize = 4 << 10;
@@ -21,7 +21,8 @@ pub const MEMBERS_MAX: usize = 15;
 pub trait GroupFactory: Send + Sync + 'static {
     /// Returns the options and the state machine of a group that is about to start on this node,
     /// after its creation, a move, or a restart of the node. The options have the group's id, and
-    /// neither `initial_members` nor `restore_from`.
+    /// neither `initial_members` nor `restore_from`. Without `backup_to`, the group gets the
+    /// catalog's options for backups.
     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)>;
 
     /// Deletes the state of a group that was deleted or moved away, durably. Its state machine has
@@ -72,6 +73,10 @@ pub struct GroupSpec {
     /// The version of its state machine from the first entry on. It rises later, as that of any
     /// group: see `machine_version` in [`GroupOptions`].
     pub machine_version: u64,
+    /// The name of a backup in the catalog's `backup_to`, with whose state the group begins. It may
+    /// be of another group id. The group has at least the backup's `machine_version`, and the
+    /// backup's `data` if it is given none. Without a name, the group begins empty.
+    pub backup: String,
 }
 
 impl GroupSpec {
@@ -83,6 +88,11 @@ impl GroupSpec {
     /// Sets `data`.
     pub fn with_data(self, data: impl Into<Bytes>) -> GroupSpec {
         GroupSpec { data: data.into(), ..self }
+    }
+
+    /// Sets `backup`.
+    pub fn with_backup(self, name: impl Into<String>) -> GroupSpec {
+        GroupSpec { backup: name.into(), ..self }
     }
 }
 
@@ -106,4 +116,20 @@ pub struct CatalogGroup {
     pub problem: String,
     /// The `data` with which it was created.
     pub data: Bytes,
+    /// Whether a recovery has found no replica with its state. It then has no members, until it is
+    /// created again from a backup, or deleted.
+    pub lost: bool,
+}
+
+/// Sorts a list of members.
+pub(super) fn checked(mut members: Vec<NodeId>) -> Result<Vec<NodeId>> {
+    members.sort_unstable();
+    let message = match members.windows(2).find(|pair| pair[0] == pair[1]) {
+        Some(pair) => format!("`members` names node {} twice", pair[0]),
+        None if (1..=MEMBERS_MAX).contains(&members.len()) => return Ok(members),
+        None => {
+            format!("`members` names {} nodes, but must name 1 to {MEMBERS_MAX}", members.len())
+        }
+    };
+    Err(Error::rejected(Code::InvalidArgument, message))
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::agent::Agent;
 use super::calls::HANDLER_NAME;
+use super::creation::Intent;
 use super::group::{CatalogGroup, DeferredFactory, GroupSpec};
 use super::machine::{Applied, CatalogMachine};
 use super::replicas::Replicas;
@@ -41,21 +42,29 @@ impl Catalog {
     /// `options` are those of the catalog's own group, the same on all nodes: `initial_members`
     /// lists its voters, and its `machine_version` is ignored. `snapshot_entries` is at most
     /// 10,000, and `retained_entries` 1,000. Any other node waits until it is added to that group,
-    /// usually as a learner.
+    /// usually as a learner. `backup_to` is the archive of the catalog's groups: the catalog itself
+    /// needs no backup, and has none.
     ///
-    /// **Errors**: those of [`Node::start_group`]; `GroupExists` if the node has a catalog.
+    /// **Errors**: those of [`Node::start_group`]; `GroupExists` if the node has a catalog;
+    /// `InvalidArgument` for `restore_from`.
     pub fn start(
         node: &Node,
         options: GroupOptions,
         factory: impl DeferredFactory,
     ) -> Result<Catalog> {
+        if options.restore_from.is_some() {
+            let message = "a catalog cannot have `restore_from`: start it with `backup_to`, and \
+                           bring its groups back with `raftctl restore --all`";
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
         let (scheduler, handle) = (node.scheduler()?, node.handle());
         let started = Arc::<OnceLock<Weak<Agent>>>::default();
-        let handlers = add_handlers(node, options.group_id, &started)?;
+        let handlers = add_handlers(node, &options, &started)?;
         let applied = Arc::new(Applied::new(handle.identity().node_id));
-        let timeout = Duration::from_millis(options.proposal_timeout_ms);
+        let archive = options.backup_to.clone();
         let options = GroupOptions {
             machine_version: 0,
+            backup_to: None,
             snapshot_entries: options.snapshot_entries.min(SNAPSHOT_ENTRIES_MAX),
             retained_entries: options.retained_entries.min(SNAPSHOT_ENTRIES_MAX / 10),
             ..options
@@ -63,7 +72,7 @@ impl Catalog {
         let machine = CatalogMachine { applied: applied.clone(), _handlers: handlers };
         let machine = Machine::in_memory(machine).on_reserved_threads();
         let group = node.start_group(options, machine)?;
-        let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, timeout));
+        let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, archive));
         started.get_or_init(|| Arc::downgrade(&agent));
         let replicas = Replicas::new(agent.clone(), Arc::new(factory));
         detach(&agent.scheduler, replicas.run());
@@ -115,16 +124,19 @@ impl Catalog {
         })
     }
 
-    /// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
-    /// if that is a member. Members that are down start it when they return.
+    /// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
+    /// runs on this node if that is a member. Members that are down start it when they return. A
+    /// backup is verified first, and the timeout is paused while it is read and restored.
     ///
-    /// **Errors**: `GroupExists`; `UnknownMember` for a node that is not in the catalog;
+    /// **Errors**: `BackupsExist` if the group would begin empty beside backups of its id; those of
+    /// the catalog's `backup_to`; `NotFound`, `Corrupted` or `WrongIdentity` for the backup;
+    /// `GroupExists`; `UnknownMember` for a node that is not in the catalog;
     /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;
     /// `NoSpace` if no majority of them, or of the catalog's voters, has space. With an unknown
     /// outcome: `Timeout` if no majority has started it in time; `OpenFailed` if its state machine
     /// has failed to open on this node; `Stopped` if its replica was stopped before it served.
     pub fn create_group(&self, spec: GroupSpec) -> Pending<'static, CatalogGroup> {
-        self.call(move |agent| async move { agent.create(spec).await })
+        self.call(move |agent| async move { agent.create(spec, Intent::Create).await })
     }
 
     /// Moves a group's replica from one node to another. Completes when the new member has the
@@ -158,7 +170,8 @@ impl Catalog {
     }
 
     /// Deletes a group and its data for good. Completes when every member that this node can reach
-    /// has deleted its replica. The others do so when they return. Backups stay.
+    /// has deleted its replica. The others do so when they return. Its backups stay, and the
+    /// archive gets a note of the deletion. If that fails, the catalog repeats it and warns.
     ///
     /// **Errors**: `GroupNotFound`; `Timeout` with an unknown outcome if a member is late.
     pub fn delete_group(&self, group_id: GroupId) -> Pending<'static, ()> {
@@ -168,6 +181,14 @@ impl Catalog {
     /// All groups of the cluster's catalog, sorted by id. The read is linearizable.
     pub fn list_groups(&self) -> Pending<'static, Vec<CatalogGroup>> {
         self.call(|agent| async move { agent.list().await }).without_effect()
+    }
+
+    /// Answers a request of `raftctl`, for the simulator.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn serve(&self, request: &super::Request) -> Pending<'static, crate::Bytes> {
+        let request = request.encode();
+        self.call(move |agent| async move { agent.serve(&request).await })
     }
 
     fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
@@ -188,9 +209,10 @@ impl fmt::Debug for Catalog {
 /// The name of the control handler also keeps a second catalog from starting.
 fn add_handlers(
     node: &Node,
-    group_id: GroupId,
+    options: &GroupOptions,
     started: &Arc<OnceLock<Weak<Agent>>>,
 ) -> Result<[Registration; 5]> {
+    let (group_id, archive) = (options.group_id, options.backup_to.clone());
     let [for_control, for_metrics, for_health, for_changes] = [(); 4].map(|()| {
         let started = started.clone();
         move || started.get().and_then(Weak::upgrade)
@@ -207,7 +229,7 @@ fn add_handlers(
     Ok([
         node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
-        node.register(Handler::FreesSpace(group_id))?,
+        node.register(Handler::Catalog { group_id, archive })?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
         node.register(Handler::Health(Arc::new(health)))?,
     ])

@@ -45,6 +45,21 @@ pub fn entry_of(command: &Command) -> Bytes {
     encode(&(MAGIC, command))
 }
 
+/// `None` if the entry was proposed to the catalog's group by mistake.
+pub fn command_of(entry: &[u8]) -> MachineResult<Option<Command>> {
+    let newer = || MachineError::new("the catalog has a command of a newer libraft: upgrade");
+    entry.strip_prefix(&MAGIC).map(|command| decode(command).ok_or_else(newer)).transpose()
+}
+
+pub fn state_of(snapshot: &[u8]) -> MachineResult<State> {
+    match decode(snapshot) {
+        Some((SNAPSHOT_MAGIC, state)) => Ok(state),
+        _ => Err(MachineError::new(
+            "the snapshot is not one of a catalog of this version: check the group's id",
+        )),
+    }
+}
+
 /// The generation of the last group that an entry has changed, if the group still exists, and else
 /// 0. `None` if the command has had no effect.
 pub fn outcome_of(result: &[u8]) -> Option<Generation> {
@@ -117,11 +132,7 @@ impl StateMachine for CatalogMachine {
         let (mut state, mut changed) = (self.applied.state(), Vec::new());
         let mut apply = |entry: &AppliedEntry| {
             let before = changed.len();
-            // Anything else was proposed to the catalog's group by mistake.
-            if let Some(command) = entry.data.strip_prefix(&MAGIC) {
-                let command = decode(command).ok_or_else(|| {
-                    MachineError::new("the catalog has a command of a newer libraft: upgrade")
-                })?;
+            if let Some(command) = command_of(&entry.data)? {
                 changed.extend(state.apply(entry.index, command));
             }
             let generation = |id| state.record(id).map_or(0, |record| record.charter.generation);
@@ -130,9 +141,8 @@ impl StateMachine for CatalogMachine {
         };
         let results = entries.iter().map(&mut apply).collect();
         let node_id = self.applied.node_id;
-        // Any node may hold a replica that has to object to a challenge.
         let is_due = |group_id: &GroupId| {
-            state.record(*group_id).is_some_and(|it| it.is_on(node_id) || it.challenge.is_some())
+            state.record(*group_id).is_some_and(|it| it.is_on(node_id))
                 || state.eviction(node_id, *group_id).is_some()
         };
         let due: Vec<GroupId> = changed.iter().copied().filter(is_due).collect();
@@ -150,11 +160,7 @@ impl StateMachine for CatalogMachine {
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let mut bytes = Vec::new();
         std::io::Read::read_to_end(reader, &mut bytes)?;
-        let Some((SNAPSHOT_MAGIC, restored)) = decode(&bytes) else {
-            return Err(MachineError::new(
-                "the snapshot is not one of a catalog of this version: check the group's id",
-            ));
-        };
+        let restored = state_of(&bytes)?;
         let replaced = std::mem::replace(&mut *self.applied.state(), restored);
         drop(replaced);
         self.applied.make_all_due();

@@ -47,15 +47,20 @@
 // Time and threads come from the `Scheduler`, so the simulator runs this code unchanged.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-// From the top down: what a program holds; its calls; what each node does with its own replicas;
-// what a recovered replica does, the leader of a group, and a member that is probed; what these
-// share; and the replicated state.
+// From the top down: what a program holds, and what a recovery does; the calls; what each node does
+// with its own replicas; creations and restores; the archive; what the leader of a group does, and
+// a member that is probed; what these share; and the replicated state.
 mod handle;
+pub(crate) mod rebuild;
 
 mod calls;
 mod replicas;
 
-mod adoption;
+mod creation;
+mod restore;
+
+mod archive;
+
 mod placement;
 mod probe;
 
@@ -74,3 +79,7 @@ pub use group::{
     CatalogGroup, DeferredFactory, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX,
 };
 pub use handle::Catalog;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use restore::{Fate, Selection};
+pub(crate) use state::{Eviction, Rebuilt};

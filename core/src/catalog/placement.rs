@@ -14,14 +14,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::agent::{Agent, Duty, Standing};
+use super::agent::{Agent, Duty};
 use super::state::Command;
 use crate::os::lock::Mutex;
 use crate::store::waiting::join_all;
-use crate::types::charter::{Position, Site};
+use crate::types::charter::Site;
 use crate::{
-    Change, Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role, Term,
-    Uuid,
+    Change, Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, ProblemKind, Result,
+    Role, Term, Uuid,
 };
 
 /// How many groups a node moves to the same nodes at a time. Targets that are stuck hold up no
@@ -36,13 +36,32 @@ pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
         let state = agent.applied.state();
         let record = state.record(group_id).filter(|it| !it.is_settled())?;
         let (revision, generation) = (record.revision, record.charter.generation);
+        let is_restored = record.is_forming() && !record.charter.backup.is_empty();
         drop(state);
         let group = agent.replica(group_id, |running| running == generation)?;
         Some(async move {
+            if is_restored && is_loading(&group) {
+                return report_loading(&agent, &group, revision).await;
+            }
             let Some(term) = leader_term(&group) else { return Ok(false) };
             Attempt { agent: &agent, group: &group, term, revision }.run().await
         })
     });
+}
+
+/// Whether a replica is at work on the state with which it begins, which has no time limit.
+pub fn is_loading(group: &Group) -> bool {
+    use ProblemKind::{Fetching, Receiving, Restoring};
+    group.problems().iter().any(|it| matches!(it.kind, Fetching | Receiving | Restoring))
+}
+
+/// Until a group has its backup, it has no leader that could keep its creation from timing out.
+async fn report_loading(agent: &Agent, group: &Group, revision: Index) -> Result<bool> {
+    let (group_id, soon) = (group.group_id(), agent.deadline().at_most(agent.timeout / 4));
+    if agent.wait_for(group_id, soon, || (!is_loading(group)).then_some(())).await?.is_none() {
+        agent.propose(Command::Report { group_id, revision, problem: String::new() }).await?;
+    }
+    Ok(true)
 }
 
 fn leader_term(group: &Group) -> Option<Term> {
@@ -87,7 +106,7 @@ struct History {
 impl Wanted {
     fn purpose_for(&self, node_id: NodeId, members: &[Member]) -> Purpose {
         let has_old_vote = |site: &Site| {
-            let is_old = |it: &Member| it.role == MemberRole::Voter && !is_at(it, site);
+            let is_old = |it: &Member| has_voters_place(it) && !is_at(it, site);
             members.iter().any(|member| member.node_id == site.node_id && is_old(member))
         };
         match self.sites.iter().any(|site| site.node_id == node_id && has_old_vote(site)) {
@@ -170,10 +189,6 @@ impl<'a> Attempt<'a> {
     async fn run(&self) -> Result<bool> {
         let Attempt { agent, group, term, revision } = *self;
         agent.read().await?;
-        // This holds for the whole attempt, since an adoption ends the revision.
-        if agent.standing(group)? != Standing::Current {
-            return Ok(false);
-        }
         let ready_index = group.status()?.commit_index;
         let (now, mut backoff, mut turns) = (agent.scheduler.now(), agent.backoff(), Vec::new());
         let mut history = History { advanced_at: now, reported_at: now, code: None };
@@ -201,8 +216,7 @@ impl<'a> Attempt<'a> {
         if !self.wanted().is_some_and(|wanted| wanted.is_reached(&members)) {
             return Ok(false);
         }
-        let position = Position { term, index: group.status()?.commit_index };
-        let command = Command::Settle { group_id: group.group_id(), revision, position };
+        let command = Command::Settle { group_id: group.group_id(), revision };
         Ok(agent.propose(command).await?.is_some())
     }
 
@@ -322,6 +336,12 @@ fn added_by(steps: &[Change]) -> Vec<NodeId> {
     steps.iter().filter(|step| step.kind.adds_voter()).map(|step| step.node_id).collect()
 }
 
+/// A recovered group gives its former voters their votes by itself. Until then each counts like a
+/// voter that is down, and holds up no change.
+fn has_voters_place(member: &Member) -> bool {
+    member.role == MemberRole::Voter || member.awaits_vote
+}
+
 fn is_at(member: &Member, site: &Site) -> bool {
     (member.node_id, member.incarnation.0) == (site.node_id, site.incarnation)
 }
@@ -335,11 +355,11 @@ fn plan(members: &[&Member], wanted: &[&Site]) -> Vec<Change> {
     for site in wanted() {
         let of_node = || members().filter(|member| member.node_id == site.node_id);
         if of_node().count() > 1 && !of_node().any(|member| is_at(member, site)) {
-            let spare = of_node().max_by_key(|member| member.role == MemberRole::Learner);
+            let spare = of_node().max_by_key(|member| !has_voters_place(member));
             return spare.map(remove).into_iter().collect();
         }
     }
-    let votes = |site: &&Site| members().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
+    let votes = |site: &&Site| members().any(|it| is_at(it, site) && has_voters_place(it));
     let add = |site: &Site| match members().any(|member| is_at(member, site)) {
         true => Change::promote(site.node_id).of(Uuid(site.incarnation)),
         false => Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation)),
@@ -370,6 +390,7 @@ mod tests {
             machine_version: 0,
             feature_level: 0,
             problem: String::new(),
+            awaits_vote: false,
         };
         let members = [member(1, MemberRole::Voter), member(2, MemberRole::Learner)];
         let site =

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::agent::{Agent, Duty, Standing};
+use super::agent::{Agent, Duty};
 use super::state::Command;
 use crate::{Group, GroupId, Index, MemberRole, Result};
 
@@ -22,16 +22,14 @@ pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
     });
 }
 
-/// Returns false if the replica has no vote yet in the formation that counts.
+/// Returns false if the replica has no vote yet.
 async fn answer(agent: &Agent, group: &Group, index: Index) -> Result<bool> {
     // The replica then has the state, and the members of that moment.
     group.read_index().await?;
     let (own, mut members) = (agent.own_site(), group.members()?);
     members.retain(|member| member.node_id == own.node_id);
     let [member] = &members[..] else { return Ok(false) };
-    if (member.role, member.incarnation.0) != (MemberRole::Voter, own.incarnation)
-        || agent.standing(group)? != Standing::Current
-    {
+    if (member.role, member.incarnation.0) != (MemberRole::Voter, own.incarnation) {
         return Ok(false);
     }
     let (group_id, node_id) = (group.group_id(), own.node_id);

@@ -5,13 +5,10 @@
 //! replicas that it holds. Those need no majority of the catalog, but wait for it briefly, since
 //! their groups may have been deleted while the node was down.
 //!
-//! The catalog may turn out not to know such a replica, and to have no eviction for it: it was
-//! recovered, or the node ran on another directory meanwhile. The replica is then stopped and
-//! reported, and its data is kept. A node that is removed from the catalog stops all of its
-//! replicas in the same way: it would never learn that their groups were deleted.
-//!
-//! A recovered catalog may also lack an eviction that this node has begun. The tombstone records it
-//! too, so `delete` is repeated all the same: see `event_loop/stopped.rs`.
+//! The catalog may turn out not to know such a replica, and to have no eviction for it, if the node
+//! ran on another directory meanwhile. The replica is then stopped and reported, and its data is
+//! kept. A node that is removed from the catalog stops all of its replicas in the same way: it
+//! would never learn that their groups were deleted.
 //!
 //! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
 //! needs none does not wait for them: see [`Replicas::supervise`].
@@ -23,15 +20,16 @@ use std::sync::Arc;
 use futures_channel::oneshot;
 
 use super::agent::{Agent, Work};
+use super::archive::begin_noting;
 use super::due::Due;
 use super::group::{CatalogGroup, DeferredFactory};
 use super::state::{Command, Eviction, Record, State};
-use super::{adoption, placement, probe};
+use super::{placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{call_program, MachineError, MachineResult, Reply};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
-use crate::types::charter::{Evicted, Generation, Lineage, Position, UndeletedState};
+use crate::types::charter::{Charter, Evicted, Generation};
 use crate::{
     Code, Error, Events, Group, GroupId, GroupOptions, Index, Machine, Pending, Problem,
     ProblemKind, Result,
@@ -43,14 +41,11 @@ const BUSY_MAX: usize = 32;
 /// For how many election timeouts a node's replicas wait for a catalog without a leader.
 const PATIENCE_ELECTIONS: u32 = 3;
 
-fn not_given(state: &State, group_id: GroupId, held: Lineage) -> Problem {
-    let Lineage { generation, formation, .. } = held;
+fn not_given(state: &State, group_id: GroupId, generation: Generation) -> Problem {
     let what = match state.record_of(group_id, generation) {
         None => "which the catalog does not list",
-        Some(record) if formation.is_nil() || record.knows(group_id, formation) => {
-            "which the catalog lists on other nodes"
-        }
-        Some(_) => "was recovered, and the catalog has no record of its adoption",
+        Some(record) if record.is_lost() => "which the catalog lists as lost",
+        Some(_) => "which the catalog lists on other nodes",
     };
     ProblemKind::NotGiven.with(format!("it is of generation {generation}, {what}"))
 }
@@ -85,8 +80,6 @@ pub struct Replicas {
 enum Step {
     Start(Record),
     Evict(Index, Eviction),
-    /// The program has yet to delete its state, and the catalog has lost that eviction.
-    FinishDeletion(UndeletedState),
     /// The record names an earlier directory of this node.
     Rejoin,
     /// This node holds a replica that must not run, and has no eviction for it.
@@ -116,6 +109,7 @@ impl Replicas {
             }
             let (new, more) = self.queue_due(was_current);
             new.into_iter().for_each(|group_id| self.supervise(group_id));
+            begin_noting(agent);
             let (begun, is_idle) = self.admit();
             if is_idle && agent.applied.ended.is_set() {
                 if !agent.work.lock().awaits_predecessor {
@@ -151,37 +145,21 @@ impl Replicas {
 
     /// Stops the group's replica if it must not serve, and otherwise begins its tasks.
     fn supervise(&self, group_id: GroupId) {
-        adoption::begin_objecting(&self.agent, group_id);
         let Some(replica) = self.agent.replica(group_id, |_| true) else {
             return self.stop_if_deleted(group_id);
         };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
-            self.update_formations(&replica);
             placement::begin(&self.agent, group_id);
             return probe::begin(&self.agent, group_id);
         };
         self.stop(replica, reason);
     }
 
-    /// Tells a replica of an adoption or a challenge. The lock of the state orders the calls.
-    fn update_formations(&self, replica: &Group) {
-        let group_id = replica.group_id();
-        let (is_caught_up, state) = (self.agent.caught_up.is_set(), self.agent.applied.state());
-        let record = state.record_of(group_id, replica.generation());
-        let Some((record, told)) = record.zip(replica.formations()) else { return };
-        let formations = record.formations(group_id);
-        // An earlier state, which a restarted catalog replays, must not undo an adoption.
-        if formations != told && (is_caught_up || record.knows(group_id, told.current)) {
-            replica.set_formations(formations);
-        }
-    }
-
-    /// Stops a replica that the program has started itself, if its group is deleted. After a move
-    /// it may be exempt, which only [`Replicas::delete`] finds out.
+    /// Stops a replica that the program has started itself, if its group is deleted.
     fn stop_if_deleted(&self, group_id: GroupId) {
         let state = self.agent.applied.state();
-        let deletion = state.eviction(self.agent.node_id(), group_id).filter(|it| !it.1.is_move());
-        let generation = deletion.map(|(_, eviction)| eviction.generation);
+        let evicted = state.eviction(self.agent.node_id(), group_id).map(|it| it.1.generation);
+        let generation = evicted.filter(|it| state.record_of(group_id, *it).is_none());
         drop(state);
         if let Some(replica) = generation.and_then(|it| self.agent.member(group_id, it)) {
             self.stop(replica, "the group is deleted");
@@ -209,26 +187,13 @@ impl Replicas {
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
         let record = state.record_of(group_id, generation);
         match (state.is_evicted(node_id, group_id, generation), record) {
-            // No later state undoes a deletion or an adoption.
+            // No later state undoes a deletion.
             (true, None) => Some("the group is deleted"),
-            _ if self.holds_superseded(&state, group_id) => Some("a recovered replica was adopted"),
             _ if !is_caught_up => None,
             (true, Some(_)) => Some("the group has moved away"),
             (false, Some(record)) if record.is_on(node_id) => None,
             (false, _) => Some("the catalog has not given it to this node"),
         }
-    }
-
-    /// Whether the node has a replica in whose place another one has been adopted.
-    fn holds_superseded(&self, state: &State, group_id: GroupId) -> bool {
-        let record = state.record(group_id).filter(|record| !record.adopted.is_empty());
-        record.is_some_and(|record| {
-            let node = &self.agent.node;
-            let open = node.group(group_id).map(|replica| replica.status().formation);
-            let stopped = || node.inventory().stopped_lineage(group_id).map(|held| held.formation);
-            let held = open.filter(|formation| !formation.is_nil()).or_else(stopped);
-            held.is_some_and(|formation| record.has_superseded(group_id, formation))
-        })
     }
 
     /// Queues what [`Applied::take_due`](super::machine::Applied::take_due) returns. It holds the
@@ -264,7 +229,6 @@ impl Replicas {
             None => Ok(()),
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
-            Some(Step::FinishDeletion(state)) => self.finish_deletion(group_id, state).await,
             Some(Step::Disown(why)) => self.disown(group_id, why).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
@@ -302,31 +266,15 @@ impl Replicas {
             return None;
         }
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
-        let evicted = state.eviction(own.node_id, group_id);
-        let comes_first = |undeleted: &UndeletedState| {
-            evicted.is_none_or(|(_, it)| {
-                it.generation != undeleted.generation && undeleted.data.is_some()
-            })
-        };
-        if let Some(undeleted) =
-            agent.node.inventory().undeleted_state(group_id).filter(comes_first)
-        {
-            return is_caught_up.then_some(Step::FinishDeletion(undeleted));
-        }
-        if let Some((index, eviction)) = evicted {
+        if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
             let is_due = is_caught_up || is_on(Bug::EvictWhileReplaying);
             return is_due.then(|| Step::Evict(index, eviction.clone()));
-        }
-        if self.holds_superseded(&state, group_id) {
-            let why =
-                "a recovered replica was adopted in the place of the one that this node holds";
-            return is_caught_up.then(|| Step::Disown(ProblemKind::Superseded.with(why)));
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
         let held = agent.node.inventory().recovered_lineage(group_id).unwrap_or_default();
         if is_caught_up && held.generation != 0 && held.generation != generation {
-            return Some(Step::Disown(not_given(&state, group_id, held)));
+            return Some(Step::Disown(not_given(&state, group_id, held.generation)));
         }
         let record = record?;
         let is_replaced = (record.members.iter())
@@ -339,7 +287,7 @@ impl Replicas {
         (!runs && may_start).then(|| Step::Start(record.clone()))
     }
 
-    /// A catalog that was recovered without this node has made decisions that it will never learn.
+    /// A catalog that another formation has replaced never learns the decisions of that one.
     fn may_resume(&self) -> bool {
         let failure = || self.agent.group.status().ok()?.failure;
         self.has_waited.is_set() && failure().is_none_or(|error| error.code != Code::WrongIdentity)
@@ -374,15 +322,16 @@ impl Replicas {
         answer: MachineResult<(GroupOptions, Machine)>,
     ) -> Result<()> {
         let (options, machine) = answer.map_err(|error| callback_failed("start", error))?;
-        check_options(group_id, &options, self.agent.group.options())?;
+        check_options(group_id, &options, &self.agent)?;
+        let options = with_backups(options, &record.charter, &self.agent);
         // The callback may have taken long, and a catalog that has ended learns of no deletion.
         if self.agent.applied.ended.is_set()
             || self.reason_to_stop(group_id, record.charter.generation).is_some()
         {
             return Ok(());
         }
-        let mandate = record.mandate_for(self.agent.node_id(), group_id);
-        self.agent.node.start_group(options, Some(mandate), machine).map(drop)
+        let charter = record.charter_for(self.agent.node_id());
+        self.agent.node.start_group(options, Some(charter), machine).map(drop)
     }
 
     /// Fails, and so is repeated, until the program runs the group itself, and the catalog does not
@@ -418,36 +367,14 @@ impl Replicas {
         Ok(())
     }
 
-    async fn finish_deletion(&self, group_id: GroupId, state: UndeletedState) -> Result<()> {
-        let UndeletedState { generation, data } = state;
-        let Some(data) = data else {
-            let message = format!(
-                "the program has yet to delete its state of generation {generation}, and the id \
-                 does not start on this node until then. The catalog has lost that deletion, and a \
-                 full log had no room for the `data` that the callback `delete` needs"
-            );
-            return Err(Error::rejected(Code::Busy, message));
-        };
-        let (removed_by, adopted) = (Position::MAX, Vec::new());
-        self.delete(group_id, Eviction { generation, data, removed_by, adopted }).await?;
-        self.agent.applied.make_due([group_id]);
-        Ok(())
-    }
-
     /// Deletes the log and the snapshots of a replica, and then has the program delete its state.
     async fn delete(&self, group_id: GroupId, eviction: Eviction) -> Result<()> {
-        let (agent, is_move) = (&self.agent, eviction.is_move());
-        let Eviction { generation, data, removed_by, adopted } = eviction;
+        let (agent, Eviction { generation, data }) = (&self.agent, eviction);
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
-        let held = agent.node.inventory().stopped_lineage(group_id).unwrap_or_default();
-        let is_superseded = |record: &Record| record.has_superseded(group_id, held.formation);
-        let is_superseded =
-            agent.applied.state().record_of(group_id, generation).is_some_and(is_superseded);
-        // The terms of a formation that was replaced may be higher than those of its successor.
-        let removed_by = if is_superseded { Position::MAX } else { removed_by };
-        let evicted = Evicted { generation, data: data.clone(), is_move, adopted, removed_by };
+        let is_deleted = agent.applied.state().record(group_id).is_none();
+        let evicted = Evicted { generation, data: data.clone(), is_deleted };
         let forget = || {
             Pending::new(|done| agent.node.forget(group_id, Some(evicted.clone()), done.deliver))
         };
@@ -455,7 +382,7 @@ impl Replicas {
         let end = agent.deadline().at_most(agent.node.options().election_timeout());
         // A transfer or a callback takes a moment to notice that its group has stopped.
         while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
-            // A replica from `start_group` may still run. `Busy` shows that it is not exempt.
+            // A replica from `start_group` may still run.
             if let Some(replica) = agent.member(group_id, generation) {
                 replica.abandon().await?;
             }
@@ -463,7 +390,7 @@ impl Replicas {
             forgotten = forget().await;
         }
         match forgotten {
-            // The state with this id is that of another group, or of a later replica.
+            // The state with this id is that of another group.
             Err(error) if error.code == Code::GroupNotFound => return Ok(()),
             other => other?,
         }
@@ -548,12 +475,27 @@ fn callback_failed(name: &str, error: MachineError) -> Error {
     Error::rejected(Code::OpenFailed, format!("the catalog's callback `{name}` failed: {error}"))
 }
 
-fn check_options(
-    group_id: GroupId,
-    options: &GroupOptions,
-    of_catalog: &GroupOptions,
-) -> Result<()> {
-    if options.refuse_emptied_nodes && !of_catalog.refuse_emptied_nodes {
+/// Gives a group the catalog's options for backups, unless it has its own.
+fn with_backups(mut options: GroupOptions, charter: &Charter, agent: &Agent) -> GroupOptions {
+    if options.backup_to.is_none() {
+        let of_catalog = agent.group.options();
+        options.backup_to.clone_from(&agent.backup_to);
+        options.backup_interval_ms = of_catalog.backup_interval_ms;
+        options.retained_backups = of_catalog.retained_backups;
+        options.retained_backup_days = of_catalog.retained_backup_days;
+    }
+    options.restore_from = agent.backup_to.clone().filter(|_| !charter.backup.is_empty());
+    options
+}
+
+fn check_options(group_id: GroupId, options: &GroupOptions, agent: &Agent) -> Result<()> {
+    if options.backup_to.is_some() && agent.backup_to.is_none() {
+        let message = "the catalog's callback `start` has returned options with `backup_to`, but \
+                       the catalog has none, and so could not restore the group: set that option \
+                       for the catalog's own group";
+        return Err(Error::rejected(Code::InvalidArgument, message));
+    }
+    if options.refuse_emptied_nodes && !agent.group.options().refuse_emptied_nodes {
         let message = "the catalog's callback `start` has returned options with \
                        `refuse_emptied_nodes`, but a node returns to all of its groups once it is \
                        back in the catalog: set that option for the catalog's own group";
@@ -567,7 +509,7 @@ fn check_options(
     };
     let message = format!(
         "the catalog's callback `start` has returned options with {mistake}: the catalog decides \
-         on the id and the members, and its groups begin empty"
+         on a group's id, its members and its beginning"
     );
     Err(Error::rejected(Code::InvalidArgument, message))
 }

@@ -10,11 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
-use crate::replica::chartered_formation_id;
-use crate::types::charter::{
-    Charter, Formations, Generation, Mandate, Position, Site, GENERATION_MAX,
-};
-use crate::{Bytes, GroupId, Index, NodeId, Uuid};
+use crate::types::charter::{Charter, Generation, Site};
+use crate::{Bytes, GroupId, Index, NodeId};
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct State {
@@ -23,48 +20,24 @@ pub struct State {
     evictions: BTreeMap<(NodeId, GroupId, Index), Eviction>,
     /// The unanswered probes, of nodes that run those groups.
     probes: BTreeMap<(GroupId, NodeId), Probe>,
+    /// The ids whose deletion the archive has no note of yet, each with its last generation.
+    deletions: BTreeMap<GroupId, Generation>,
     last_generation: Generation,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Record {
     pub charter: Arc<Charter>,
-    pub data: Bytes,
-    /// The voters that the group is to have, sorted by node id.
+    /// The voters that the group is to have, sorted by node id. None if it is lost.
     pub members: Vec<Site>,
-    /// The former members, until the group has settled.
+    /// The former members, until the group has settled. For a lost one, the nodes that hold a log
+    /// without a state.
     pub leaving: Vec<NodeId>,
     /// The founders that have been evicted. One that had never started has no tombstone.
     former_founders: Vec<NodeId>,
     /// The index of the command that has last set `members`.
     pub revision: Index,
     pub progress: Progress,
-    /// The recovered formations that have taken the group's place, oldest first.
-    pub adopted: Vec<[u8; 16]>,
-    pub challenge: Option<Box<Challenge>>,
-}
-
-/// The announcement of an adoption, while it stands: see `adoption.rs`.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Challenge {
-    /// Of the command that has made it.
-    pub index: Index,
-    /// The one that is to be adopted.
-    pub formation: [u8; 16],
-    /// The nodes of the voters that have objected, each with the number of voters that it counts.
-    /// They are no majority of any of these.
-    pub objectors: Vec<(NodeId, usize)>,
-}
-
-/// Why a replica of another formation doubts that its group is lost.
-#[derive(Serialize, Deserialize)]
-pub enum Objection {
-    HasLeader,
-    /// It is one of so many `voters`, by its own log. The record may name nodes that never joined.
-    Votes {
-        node_id: NodeId,
-        voters: usize,
-    },
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -82,10 +55,19 @@ pub enum Progress {
 pub struct Eviction {
     pub generation: Generation,
     pub data: Bytes,
-    /// Where the group's log had no member on the node; the maximum if the group is deleted.
-    pub removed_by: Position,
-    /// A copy of [`Record::adopted`], since the record may be gone when the node returns.
-    pub adopted: Vec<[u8; 16]>,
+}
+
+/// What a recovery has found out about one id.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Rebuilt {
+    pub group_id: GroupId,
+    /// `None` unless a group has the id. It has no founders.
+    pub charter: Option<Charter>,
+    pub members: Vec<Site>,
+    pub leaving: Vec<NodeId>,
+    pub evictions: Vec<(NodeId, Eviction)>,
+    /// The last generation that is known to be deleted, or 0.
+    pub deleted: Generation,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -103,7 +85,6 @@ pub enum Command {
     Create {
         group_id: GroupId,
         charter: Charter,
-        data: Bytes,
     },
     Place {
         group_id: GroupId,
@@ -111,6 +92,11 @@ pub enum Command {
         members: Vec<Site>,
     },
     Delete {
+        group_id: GroupId,
+        generation: Generation,
+    },
+    /// The archive has a note of this deletion, or there is no archive.
+    Noted {
         group_id: GroupId,
         generation: Generation,
     },
@@ -122,11 +108,10 @@ pub enum Command {
         revision: Index,
         problem: String,
     },
-    /// The group has exactly its members at this position of its log.
+    /// The group has exactly its members.
     Settle {
         group_id: GroupId,
         revision: Index,
-        position: Position,
     },
     /// A node has carried out the eviction that was made at `index`.
     Evicted {
@@ -145,58 +130,30 @@ pub enum Command {
         node_id: NodeId,
         index: Index,
     },
-    /// From a recovered formation, whose voters become the members. All other nodes are evicted.
-    Adopt {
-        group_id: GroupId,
-        challenge: Index,
-        members: Vec<Site>,
-        /// Its predecessors, oldest first, and then the formation itself.
-        formations: Vec<[u8; 16]>,
-        position: Position,
-    },
-    /// Announces an adoption. A challenge that stands for the same formation keeps its index.
-    Challenge {
-        group_id: GroupId,
-        generation: Generation,
-        formation: [u8; 16],
-    },
-    /// A leader, or a majority of the voters, ends the challenge.
-    Object {
-        group_id: GroupId,
-        challenge: Index,
-        objection: Objection,
-    },
+    /// The first entry of a rebuilt catalog: the generations up to this one have been used.
+    SkipGenerations(Generation),
+    /// One of the following entries, which no node proposes either.
+    Rebuild(Box<Rebuilt>),
 }
 
 impl State {
     /// Returns the groups that it has changed: none if it is refused.
     pub fn apply(&mut self, index: Index, command: Command) -> Vec<GroupId> {
         let changed = match command {
-            Command::Create { group_id, charter, data } => {
-                self.create(index, group_id, charter, data).map(|()| group_id)
+            Command::Create { group_id, charter } => {
+                self.create(index, group_id, charter).map(|()| group_id)
             }
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
             }
-            Command::Adopt { group_id, challenge, members, formations, position } => self
-                .adopt(index, group_id, challenge, members, formations, position)
-                .map(|()| group_id),
-            Command::Challenge { group_id, generation, formation } => {
-                let record = self.groups.get_mut(&group_id);
-                let record = record.filter(|it| it.charter.generation == generation);
-                record.map(|Record { challenge, .. }| {
-                    challenge.take_if(|it| it.formation != formation);
-                    let new = Challenge { index, formation, objectors: Vec::new() };
-                    challenge.get_or_insert(Box::new(new));
-                    group_id
-                })
-            }
-            Command::Object { group_id, challenge, objection } => {
-                let record = self.groups.get_mut(&group_id);
-                record.and_then(|it| it.object(challenge, objection)).map(|()| group_id)
-            }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
+            }
+            Command::Noted { group_id, generation } => {
+                (self.deletion(group_id) == Some(generation)).then(|| {
+                    self.deletions.remove(&group_id);
+                    group_id
+                })
             }
             Command::Rejoin(site) => return self.rejoin(index, &site),
             Command::Report { group_id, revision, problem } => {
@@ -208,8 +165,8 @@ impl State {
                     group_id
                 })
             }
-            Command::Settle { group_id, revision, position } => {
-                self.settle(index, group_id, revision, position).map(|()| group_id)
+            Command::Settle { group_id, revision } => {
+                self.settle(index, group_id, revision).map(|()| group_id)
             }
             Command::Evicted { node_id, group_id, index } => {
                 self.evictions.remove(&(node_id, group_id, index)).map(|_| group_id)
@@ -226,12 +183,26 @@ impl State {
                     group_id
                 })
             }
+            Command::SkipGenerations(last) => {
+                self.last_generation = last.max(self.last_generation);
+                None
+            }
+            Command::Rebuild(group) => Some(self.rebuild(index, *group)),
         };
         changed.into_iter().collect()
     }
 
+    pub fn last_generation(&self) -> Generation {
+        self.last_generation
+    }
+
     pub fn record(&self, group_id: GroupId) -> Option<&Record> {
         self.groups.get(&group_id)
+    }
+
+    /// Whether a group that begins with this backup, or empty, may take an id.
+    pub fn is_free(&self, group_id: GroupId, backup: &str) -> bool {
+        self.record(group_id).is_none_or(|record| record.is_lost() && !backup.is_empty())
     }
 
     /// `None` also if the id belongs to another generation now.
@@ -241,6 +212,16 @@ impl State {
 
     pub fn records(&self) -> impl Iterator<Item = (GroupId, &Record)> {
         self.groups.iter().map(|(group_id, record)| (*group_id, record))
+    }
+
+    /// The last generation of an id that was deleted, until the archive has a note of that.
+    pub fn deletion(&self, group_id: GroupId) -> Option<Generation> {
+        self.deletions.get(&group_id).copied()
+    }
+
+    /// The ids that have a [`State::deletion`].
+    pub fn deletions(&self) -> impl Iterator<Item = GroupId> + '_ {
+        self.deletions.keys().copied()
     }
 
     /// The index of the probe that a node has yet to answer.
@@ -280,12 +261,6 @@ impl State {
         all.map(|((_, group_id, _), eviction)| (*group_id, eviction.generation))
     }
 
-    /// Whether a node is to run this generation of a group, and has no replica of it to delete.
-    pub fn is_hosted(&self, node_id: NodeId, group_id: GroupId, generation: Generation) -> bool {
-        self.record_of(group_id, generation).is_some_and(|record| record.is_on(node_id))
-            && !self.is_evicted(node_id, group_id, generation)
-    }
-
     fn evictions_from(
         &self,
         node: NodeId,
@@ -309,38 +284,39 @@ impl State {
         (self.groups.len(), unsettled, evictions.count())
     }
 
-    fn create(
-        &mut self,
-        index: Index,
-        id: GroupId,
-        mut charter: Charter,
-        data: Bytes,
-    ) -> Option<()> {
-        // A proposer's clock cannot use up the generations.
-        charter.generation =
-            charter.generation.min(GENERATION_MAX / 2).max(self.last_generation + 1);
-        (!self.groups.contains_key(&id)).then_some(())?;
+    fn create(&mut self, index: Index, id: GroupId, mut charter: Charter) -> Option<()> {
+        charter.generation = charter.generation.max(self.last_generation + 1);
+        self.is_free(id, &charter.backup).then_some(())?;
+        // What nodes still hold of a lost group goes. That is no deletion: its backups count.
+        self.evict_leaving(index, id);
         self.last_generation = charter.generation;
         let (members, progress) = (charter.founders.clone(), Progress::Working(index));
         let (charter, leaving) = (Arc::new(charter), Vec::new());
         let (former_founders, revision) = (Vec::new(), index);
-        let record = Record {
-            charter,
-            data,
-            members,
-            leaving,
-            former_founders,
-            revision,
-            progress,
-            adopted: Vec::new(),
-            challenge: None,
-        };
+        let record = Record { charter, members, leaving, former_founders, revision, progress };
         self.groups.insert(id, record);
         Some(())
     }
 
+    fn rebuild(&mut self, index: Index, group: Rebuilt) -> GroupId {
+        let Rebuilt { group_id, charter, members, leaving, evictions, deleted } = group;
+        // A lost group has no leader that could settle it.
+        let progress =
+            if members.is_empty() { Progress::Settled } else { Progress::Working(index) };
+        if let Some(charter) = charter.map(Arc::new) {
+            let (former_founders, revision) = (Vec::new(), index);
+            let record = Record { charter, members, leaving, former_founders, revision, progress };
+            self.groups.insert(group_id, record);
+        }
+        let evictions = evictions.into_iter().map(|(node, it)| ((node, group_id, index), it));
+        self.evictions.extend(evictions);
+        self.deletions.extend((deleted != 0).then_some((group_id, deleted)));
+        group_id
+    }
+
     fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
-        let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
+        let record =
+            self.groups.get_mut(&id).filter(|it| it.revision == revision && !it.is_lost())?;
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
         // A node that stays after all may still have its vote, and then no change checks its state.
         let staying = record.leaving.iter().filter(|node_id| !is_left(node_id));
@@ -350,43 +326,16 @@ impl State {
         (record.members, record.revision) = (new, index);
         record.progress = Progress::Working(index);
         if is_on(Bug::EvictBeforeTheRemoval) {
-            self.evict_leaving(index, id, Position::MAX);
+            self.evict_leaving(index, id);
         }
-        Some(())
-    }
-
-    /// Evicts in the same step, so that no later move can keep a replica of the old formation.
-    fn adopt(
-        &mut self,
-        index: Index,
-        id: GroupId,
-        challenge: Index,
-        members: Vec<Site>,
-        mut formations: Vec<[u8; 16]>,
-        position: Position,
-    ) -> Option<()> {
-        let (record, formation) = (self.record(id)?, *formations.last()?);
-        if record.adopted.contains(&formation) {
-            return (record.adopted.last() == Some(&formation)).then_some(());
-        }
-        let is_hosted = |site: &Site| self.is_hosted(site.node_id, id, record.charter.generation);
-        if record.challenge_index() != Some(challenge) || !members.iter().all(is_hosted) {
-            return None;
-        }
-        self.place(index, id, record.revision, members)?;
-        let record = self.groups.get_mut(&id)?;
-        // A repaired catalog may have lost their adoptions.
-        formations.retain(|formation| !record.knows(id, Uuid(*formation)));
-        record.adopted.extend(formations);
-        record.challenge = None;
-        self.evict_leaving(index, id, position);
         Some(())
     }
 
     fn delete(&mut self, index: Index, id: GroupId, generation: Generation) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|it| it.charter.generation == generation)?;
         record.leaving = record.nodes().collect();
-        self.evict_leaving(index, id, Position::MAX);
+        self.evict_leaving(index, id);
+        self.deletions.insert(id, generation);
         self.groups.remove(&id).map(drop)
     }
 
@@ -401,9 +350,9 @@ impl State {
         self.groups.iter_mut().filter_map(rejoin).collect()
     }
 
-    fn settle(&mut self, index: Index, id: GroupId, revision: Index, at: Position) -> Option<()> {
+    fn settle(&mut self, index: Index, id: GroupId, revision: Index) -> Option<()> {
         self.unsettled(id, revision)?.progress = Progress::Settled;
-        self.evict_leaving(index, id, at);
+        self.evict_leaving(index, id);
         Some(())
     }
 
@@ -411,9 +360,8 @@ impl State {
         self.groups.get_mut(&id).filter(|it| it.revision == revision && !it.is_settled())
     }
 
-    fn evict_leaving(&mut self, index: Index, id: GroupId, removed_by: Position) {
-        let Some(Record { charter, data, leaving, former_founders, adopted, .. }) =
-            self.groups.get_mut(&id)
+    fn evict_leaving(&mut self, index: Index, id: GroupId) {
+        let Some(Record { charter, leaving, former_founders, .. }) = self.groups.get_mut(&id)
         else {
             return;
         };
@@ -422,18 +370,10 @@ impl State {
             if is_founder && !former_founders.contains(&node_id) {
                 former_founders.push(node_id);
             }
-            let (generation, data, adopted) = (charter.generation, data.clone(), adopted.clone());
-            let eviction = Eviction { generation, data, removed_by, adopted };
+            let eviction = Eviction { generation: charter.generation, data: charter.data.clone() };
             self.evictions.insert((node_id, id, index), eviction);
             self.probes.remove(&(id, node_id));
         }
-    }
-}
-
-impl Eviction {
-    /// Whether a move or an adoption has made it, and not a deletion.
-    pub fn is_move(&self) -> bool {
-        self.removed_by != Position::MAX
     }
 }
 
@@ -442,58 +382,22 @@ impl Record {
         self.progress == Progress::Settled
     }
 
+    /// Whether no replica of it has survived a recovery.
+    pub fn is_lost(&self) -> bool {
+        self.members.is_empty()
+    }
+
     /// Whether it has yet to settle with its founders.
     pub fn is_forming(&self) -> bool {
         !self.is_settled() && self.leaving.is_empty() && self.members == self.charter.founders
     }
 
     /// With which a node starts the group. A former founder is none any more.
-    pub fn mandate_for(&self, node_id: NodeId, group_id: GroupId) -> Mandate {
-        let charter = match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain)
-        {
-            true => Arc::new(Charter { founders: Vec::new(), ..*self.charter }),
+    pub fn charter_for(&self, node_id: NodeId) -> Arc<Charter> {
+        match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain) {
+            true => Arc::new(Charter { founders: Vec::new(), ..(*self.charter).clone() }),
             false => self.charter.clone(),
-        };
-        Mandate { charter, formations: self.formations(group_id) }
-    }
-
-    pub fn challenge_index(&self) -> Option<Index> {
-        self.challenge.as_ref().map(|challenge| challenge.index)
-    }
-
-    fn object(&mut self, index: Index, objection: Objection) -> Option<()> {
-        let Challenge { objectors, .. } =
-            self.challenge.as_deref_mut().filter(|it| it.index == index)?;
-        let falls = match objection {
-            Objection::HasLeader => true,
-            Objection::Votes { node_id, voters } => {
-                objectors.retain(|(objector, _)| *objector != node_id);
-                objectors.push((node_id, voters));
-                objectors.iter().any(|(_, voters)| 2 * objectors.len() > *voters)
-            }
-        };
-        self.challenge.take_if(|_| falls);
-        Some(())
-    }
-
-    pub fn formations(&self, group_id: GroupId) -> Formations {
-        let of_founders = || chartered_formation_id(group_id, &self.charter);
-        Formations {
-            current: self.adopted.last().map_or_else(of_founders, |last| Uuid(*last)),
-            challenger: self.challenge.as_ref().map_or(Uuid::NIL, |it| Uuid(it.formation)),
         }
-    }
-
-    /// Whether this formation is that of the founders, or one that was adopted.
-    pub fn knows(&self, group_id: GroupId, formation: Uuid) -> bool {
-        self.adopted.contains(&formation.0)
-            || formation == chartered_formation_id(group_id, &self.charter)
-    }
-
-    /// Whether another formation was adopted in the place of this one.
-    pub fn has_superseded(&self, group_id: GroupId, formation: Uuid) -> bool {
-        self.adopted.last().is_some_and(|last| *last != formation.0)
-            && self.knows(group_id, formation)
     }
 
     /// Empty if there is none.
@@ -508,13 +412,14 @@ impl Record {
         self.members.iter().map(|site| site.node_id).collect()
     }
 
-    /// The nodes that run the group.
+    /// The nodes that have a replica, or are to get one.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.members.iter().map(|site| site.node_id).chain(self.leaving.iter().copied())
     }
 
+    /// Whether the node is to run the group.
     pub fn is_on(&self, node_id: NodeId) -> bool {
-        self.nodes().any(|node| node == node_id)
+        !self.is_lost() && self.nodes().any(|node| node == node_id)
     }
 
     pub fn to_public(&self, group_id: GroupId) -> CatalogGroup {
@@ -522,49 +427,11 @@ impl Record {
             group_id,
             generation: self.charter.generation,
             members: self.member_ids(),
-            leaving: self.leaving.clone(),
-            settled: self.is_settled(),
+            leaving: if self.is_lost() { Vec::new() } else { self.leaving.clone() },
+            settled: self.is_settled() && !self.is_lost(),
+            lost: self.is_lost(),
             problem: self.problem().to_string(),
-            data: self.data.clone(),
+            data: self.charter.data.clone(),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_objection_defeats_its_adoption_whatever_challenge_follows() {
-        let site = |node_id| Site { node_id, incarnation: [1; 16], address: String::new() };
-        let (group_id, generation, formation) = (7, 1, [9; 16]);
-        let charter = Charter { generation, founders: vec![site(1), site(2)], machine_version: 0 };
-        let position = Position { term: 1, index: 1 };
-        let adopt = |challenge| Command::Adopt {
-            group_id,
-            challenge,
-            members: vec![site(2)],
-            formations: vec![formation],
-            position,
-        };
-        let mut state = State::default();
-        state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
-        state.apply(2, Command::Challenge { group_id, generation, formation });
-        state.apply(3, Command::Challenge { group_id, generation, formation });
-        state.apply(4, Command::Object { group_id, challenge: 2, objection: Objection::HasLeader });
-        state.apply(5, Command::Challenge { group_id, generation, formation });
-        state.apply(6, adopt(2));
-        state.apply(7, adopt(3));
-        assert!(state.is_hosted(1, group_id, generation));
-        // The second voter has missed the change to three.
-        for (index, node_id, voters) in [(8, 1, 3), (9, 3, 5)] {
-            let objection = Objection::Votes { node_id, voters };
-            state.apply(index, Command::Object { group_id, challenge: 5, objection });
-        }
-        state.apply(10, adopt(5));
-        assert!(state.is_hosted(1, group_id, generation));
-        state.apply(11, Command::Challenge { group_id, generation, formation });
-        state.apply(12, adopt(11));
-        assert!(state.is_evicted(1, group_id, generation));
     }
 }

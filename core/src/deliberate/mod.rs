@@ -80,6 +80,8 @@ bugs! {
     RemoveABackupWithoutASync,
     /// A group that was interrupted during formation continues without its `restore_from` backup.
     ForgetTheBackupAtARestart,
+    /// A group forms empty although `backup_to` has backups of it.
+    FormBesideBackups,
 
     // Persistence of the replica.
     /// Votes and acknowledgements of appends are sent before they are durable.
@@ -129,11 +131,8 @@ bugs! {
     /// A voter gets no messages once its node has a newer member, even if its own directory is
     /// back.
     IgnoreTheOlderMemberOfANode,
-    /// One node that was recovered by mistake stops the others.
-    StopForAMistakenRecovery,
-    /// A member that has long been leaderless keeps running although the group was recovered
-    /// without it.
-    TakeAnyPastLeaderForLife,
+    /// The source of a recovery leads although another survivor may not have applied the plan.
+    LeadBeforeAllHaveSteppedAside,
     /// A wiped founder keeps serving its second group although the leader of the first lists it.
     ServeASecondFormation,
     /// A replica stops voting when its state machine fails.

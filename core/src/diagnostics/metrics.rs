@@ -3,7 +3,8 @@
 //! Metrics must not show up in benchmarks. Durations are therefore sampled for one call in
 //! [`SAMPLED_EVERY`]; everything else is an atomic counter, or is read from the status on request.
 //!
-//! Their number does not grow with that of the groups: see [`Overview`].
+//! Their number does not grow with that of the groups: see [`Overview`]. The first label of every
+//! series is `cluster`, since group and node ids repeat among clusters.
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
@@ -168,17 +169,20 @@ impl Metric {
         Metric { kind: "counter", ..Metric::gauge(name, help, value) }
     }
 
-    /// Adds a label. Metrics of one name must differ in their labels.
+    /// Adds a label. Metrics of one name must differ in their labels. The node sets `cluster`, so
+    /// a label of that name is ignored.
     pub fn with_label(mut self, name: &'static str, value: impl Display) -> Metric {
-        self.labels.push(format!("{name}=\"{}\"", escaped(&value.to_string())));
+        if name != "cluster" {
+            self.labels.push(format!("{name}=\"{}\"", escaped(&value.to_string())));
+        }
         self
     }
 }
 
 /// Renders the program's metrics. The format requires that those of one name are adjacent.
-pub fn text_of_program(mut metrics: Vec<Metric>) -> String {
+pub fn text_of_program(node: &NodeStatus, mut metrics: Vec<Metric>) -> String {
     metrics.sort_by_key(|metric| metric.name);
-    let mut text = Text::default();
+    let mut text = Text::new(node);
     for Metric { name, kind, help, labels, value } in metrics {
         if text.name != name {
             text.family(name, kind, help);
@@ -196,7 +200,7 @@ pub fn text(
     metrics: &NodeMetrics<'_>,
     overview: &Overview<'_>,
 ) -> String {
-    let (mut text, groups) = (Text::default(), &overview.listed);
+    let (mut text, groups) = (Text::new(node), &overview.listed);
     node_metrics(&mut text, node, metrics);
     text.family("libraft_ready", "gauge", "1 if the node can serve in all of its groups.");
     text.sample("", "", u64::from(health.ready));
@@ -220,12 +224,7 @@ pub fn text(
 }
 
 fn node_metrics(text: &mut Text, node: &NodeStatus, metrics: &NodeMetrics<'_>) {
-    let cluster = escaped(&node.cluster);
-    let labels = format!(
-        "cluster=\"{cluster}\",node=\"{}\",version=\"{}\"",
-        node.node_id,
-        env!("CARGO_PKG_VERSION")
-    );
+    let labels = format!("node=\"{}\",version=\"{}\"", node.node_id, env!("CARGO_PKG_VERSION"));
     text.family("libraft_info", "gauge", "Which node this is, and its version. Always 1.");
     text.sample("", &labels, 1);
     for (name, kind, help, value) in [
@@ -321,11 +320,21 @@ fn group_counts(text: &mut Text, counts: &GroupCounts) {
             "Led groups of three or more voters that stop if one more fails.",
             counts.at_risk,
         ),
+        ("backed_up_groups", "Led groups with a schedule of backups.", counts.backed_up),
+        ("backup_failed_groups", "Led groups whose last backup failed.", counts.backup_failed),
         ("pending_calls", "Calls of this node that are pending.", counts.pending_calls),
         ("pending_bytes", "Bytes of the proposals that are pending.", counts.pending_bytes),
     ] {
         text.family(&format!("libraft_{name}"), "gauge", help);
         text.sample("", "", value);
+    }
+    let help = "The highest age of the last backup among the led groups.";
+    text.family("libraft_backup_age_max_seconds", "gauge", help);
+    text.sample("", "", seconds(counts.backup_age_ms_max));
+    let help = "Members on a node that have a problem, in the groups that this node leads.";
+    text.family("libraft_unhealthy_members", "gauge", help);
+    for (node_id, count) in &counts.unhealthy_members {
+        text.sample("", &format!("peer=\"{node_id}\""), count);
     }
 }
 
@@ -490,11 +499,9 @@ fn backup_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         ("interval_seconds", "How often a backup is due.", |group| {
             seconds(group.backup_interval_ms())
         }),
-        (
-            "failed",
-            "1 if the last scheduled backup or prune failed. The status says why.",
-            |group| f64::from(group.status.backup_failure.is_some()),
-        ),
+        ("failed", "1 if the last scheduled backup failed. The status says why.", |group| {
+            f64::from(group.status.backup_failure.is_some())
+        }),
     ];
     for (name, help, value) in values {
         text.family(&format!("libraft_group_backup_{name}"), "gauge", help);
@@ -533,24 +540,26 @@ fn escaped(value: &str) -> String {
 }
 
 /// The output and the name of the current metric. Writing to a string cannot fail.
-#[derive(Default)]
 struct Text {
     text: String,
     name: String,
+    cluster: String,
 }
 
 impl Text {
+    fn new(node: &NodeStatus) -> Text {
+        Text { text: String::new(), name: String::new(), cluster: escaped(&node.cluster) }
+    }
+
     fn family(&mut self, name: &str, kind: &str, help: &str) {
         self.name = name.to_string();
         let _ = write!(self.text, "# HELP {name} {help}\n# TYPE {name} {kind}\n");
     }
 
     fn sample(&mut self, suffix: &str, labels: &str, value: impl Display) {
-        let name = &self.name;
-        let _ = match labels {
-            "" => writeln!(self.text, "{name}{suffix} {value}"),
-            _ => writeln!(self.text, "{name}{suffix}{{{labels}}} {value}"),
-        };
+        let Text { text, name, cluster } = self;
+        let comma = if labels.is_empty() { "" } else { "," };
+        let _ = writeln!(text, "{name}{suffix}{{cluster=\"{cluster}\"{comma}{labels}}} {value}");
     }
 
     fn histogram(&mut self, labels: &str, histogram: &Histogram) {
@@ -575,7 +584,8 @@ mod tests {
     fn text_of(group: GroupView<'_>) -> String {
         let (counters, sync) = (&Counters::default(), &Histogram::default());
         let metrics = NodeMetrics { counters, sync, round_trips: &BTreeMap::new() };
-        text(&NodeStatus::default(), &Health::default(), 0, &metrics, &Overview::of([group]))
+        let node = NodeStatus { cluster: "c".to_string(), ..Default::default() };
+        text(&node, &Health::default(), 0, &metrics, &Overview::of([group]))
     }
 
     fn member(node_id: u64, role: MemberRole, last_contact_ms: u64) -> Member {
@@ -595,6 +605,7 @@ mod tests {
             machine_version: 0,
             feature_level: 0,
             problem: String::new(),
+            awaits_vote: false,
         }
     }
 
@@ -606,7 +617,8 @@ mod tests {
                 GroupStatus { group_id: 7, role, failures_tolerated: 2, ..Default::default() };
             let group = GroupView { status, members: Vec::new(), metrics: &metrics };
             let text = text_of(group);
-            let says_it = text.contains("libraft_group_failures_tolerated{group=\"7\"} 2\n");
+            let says_it =
+                text.contains("libraft_group_failures_tolerated{cluster=\"c\",group=\"7\"} 2\n");
             assert_eq!(says_it, role == Role::Leader, "{text}");
         }
     }
@@ -620,8 +632,11 @@ mod tests {
             GroupStatus { group_id: 7, last_index: 100, role: Role::Leader, ..Default::default() };
         let group = GroupView { status, members, metrics: &Default::default() };
         let text = text_of(group);
-        assert_eq!(text.matches("peer=\"3\"").count(), 4, "{text}");
-        assert!(text.contains("libraft_member_lag_entries{group=\"7\",peer=\"3\"} 70\n"), "{text}");
+        assert_eq!(text.matches("peer=\"3\"").count(), 5, "{text}");
+        assert!(
+            text.contains("libraft_member_lag_entries{cluster=\"c\",group=\"7\",peer=\"3\"} 70\n"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -646,16 +661,17 @@ mod tests {
             "libraft_disk_sync_seconds_bucket{le=\"0.00025\"} 3",
             "libraft_disk_sync_seconds_bucket{le=\"5\"} 3",
             "libraft_disk_sync_seconds_bucket{le=\"+Inf\"} 4",
-            "libraft_disk_sync_seconds_sum 9.00045",
+            "libraft_disk_sync_seconds_sum{} 9.00045",
             "libraft_peer_round_trip_seconds_count{peer=\"3\"} 1",
             "libraft_group_snapshot_age_seconds{group=\"7\"} 1000",
         ] {
+            let line = line.replace('{', r#"{cluster="a \"b\"\n","#).replace(",}", "}");
             assert!(text.lines().any(|found| found == line), "{line} is missing in:\n{text}");
         }
         for line in text.lines().filter(|line| !line.starts_with('#')) {
             let (name, value) = line.rsplit_once(' ').unwrap();
             assert!(name.starts_with("libraft_") && value.parse::<f64>().is_ok(), "{line}");
+            assert!(name.contains("{cluster="), "{line}");
         }
-        assert!(text.contains(r#"cluster="a \"b\"\n""#));
     }
 }

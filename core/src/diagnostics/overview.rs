@@ -1,11 +1,12 @@
 //! All groups of a node in a bounded space, for the metrics and for `raftctl status`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
 
 use super::metrics::GroupMetrics;
+use crate::types::ids::NodeId;
 use crate::types::status::{GroupStatus, Member, MemberRole, Role};
 
 /// How many groups are reported one by one.
@@ -45,6 +46,14 @@ pub struct GroupCounts {
     pub at_risk: u64,
     /// Groups with any problem, also that of another member.
     pub troubled: u64,
+    /// Led groups with a schedule of backups.
+    pub backed_up: u64,
+    /// Those of them whose last backup has failed.
+    pub backup_failed: u64,
+    /// The highest `backup_age_ms` among them.
+    pub backup_age_ms_max: u64,
+    /// For each node with members of led groups, how many of those have a problem.
+    pub unhealthy_members: BTreeMap<NodeId, u64>,
     pub pending_calls: u64,
     pub pending_bytes: u64,
 }
@@ -97,6 +106,18 @@ impl GroupCounts {
         self.troubled += u64::from(PROBLEMS.iter().any(|has_problem| has_problem(group)));
         self.pending_calls += group.status.pending_proposals;
         self.pending_bytes += group.status.pending_bytes;
+        if !group.leads() {
+            return;
+        }
+        for member in &group.members {
+            *self.unhealthy_members.entry(member.node_id).or_default() +=
+                u64::from(!member.problem.is_empty());
+        }
+        if group.backup_interval_ms() > 0 {
+            self.backed_up += 1;
+            self.backup_failed += u64::from(group.status.backup_failure.is_some());
+            self.backup_age_ms_max = self.backup_age_ms_max.max(group.status.backup_age_ms);
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The file `identity`, which records the node that a data directory belongs to. See
 //! `docs/format.md`.
 
+use std::io;
 use std::path::Path;
 
 use crate::disk::{Disk, OpenMode};
@@ -26,6 +27,8 @@ const CRC_BYTES: usize = 4;
 /// Larger than this version needs: a newer version may add fields, and its file should be reported
 /// as newer rather than damaged.
 const FILE_BYTES_MAX: usize = 4096;
+/// The limit on a file that is read whole. The largest is a recovery plan.
+const READ_BYTES_MAX: u64 = 1 << 30;
 
 /// One opening of a data directory. Peers remember the newest one, which lets them detect a
 /// directory that was rolled back to an older copy.
@@ -179,6 +182,27 @@ impl Identity {
             format_version,
             openings: openings.chunks_exact(OPENING_BYTES).map(opening).collect(),
         })
+    }
+}
+
+/// The content of a file at the root of `disk`; `None` if it does not exist.
+pub(super) fn read_file(disk: &dyn Disk, name: &str) -> Result<Option<Vec<u8>>> {
+    let path = Path::new(name);
+    let read = || {
+        let file = disk.open(path, OpenMode::Read)?;
+        let length = file.len()?;
+        if length > READ_BYTES_MAX {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        let mut bytes = vec![0; length as usize];
+        let count = file.read_at(&mut bytes, 0)?;
+        bytes.truncate(count);
+        io::Result::Ok(bytes)
+    };
+    match read() {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Error::from_io("read", disk.display(path), &error)),
     }
 }
 

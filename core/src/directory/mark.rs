@@ -5,19 +5,15 @@
 //! node could restart while they are unreachable, and help elect a leader that lacks
 //! acknowledged entries.
 
-use std::collections::BTreeSet;
 use std::fmt;
-use std::io;
 use std::path::Path;
 
-use super::identity::delete_file;
+use super::identity::{delete_file, read_file};
 use crate::disk::{Disk, OpenMode};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, NodeId};
+use crate::types::ids::NodeId;
 
 const FILE: &str = "marked";
-/// How much of the file is read. It suffices for the lines of 25,000 recovered groups.
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Why a data directory must not vote, and which member reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +22,8 @@ pub enum Mark {
     RolledBack { told_by: NodeId },
     /// The member was connected to another process with a copy of this directory.
     Copied { told_by: NodeId },
+    /// The member has applied a recovery plan that names this directory as lost.
+    Lost { told_by: NodeId },
     /// The file exists but gives no reason: the disk was full, or the power failed
     /// during the write.
     Unreadable,
@@ -34,27 +32,7 @@ pub enum Mark {
 impl Mark {
     /// Reads the mark of the data directory at the root of `data`; `None` if it has none.
     pub fn find(data: &dyn Disk) -> Result<Option<Mark>> {
-        Ok(read(data)?.map(|text| Mark::decode(&text).unwrap_or(Mark::Unreadable)))
-    }
-
-    /// The groups that were recovered since the directory was marked.
-    pub fn recovered_groups(data: &dyn Disk) -> Result<BTreeSet<GroupId>> {
-        let group =
-            |line: &str| line.strip_prefix("group ")?.strip_suffix(" recovered")?.parse().ok();
-        Ok(read(data)?.unwrap_or_default().lines().filter_map(group).collect())
-    }
-
-    /// Durably adds a group to the recovered ones. The directory is marked, and the caller has
-    /// locked it.
-    pub fn record_recovery(data: &dyn Disk, group_id: GroupId) -> Result<()> {
-        let path = Path::new(FILE);
-        let append = || {
-            let file = data.open(path, OpenMode::ReadWrite)?;
-            // The preceding line may be torn.
-            file.write_at(format!("\ngroup {group_id} recovered\n").as_bytes(), file.len()?)?;
-            file.sync()
-        };
-        append().map_err(|error| Error::from_io("write", data.display(path), &error))
+        Ok(read_file(data, FILE)?.map(|bytes| Mark::decode(&bytes).unwrap_or(Mark::Unreadable)))
     }
 
     /// Marks the directory durably. An existing mark is left unchanged.
@@ -81,6 +59,10 @@ impl Mark {
                 (Code::DirectoryInUse, "Leave the other process running, and do not start this one. If the other one is gone, this \
                  directory may lack what it acknowledged. ")
             }
+            Mark::Lost { .. } => (
+                Code::WrongIdentity,
+                "It may have writes that the recovered groups lack: keep a copy. ",
+            ),
             Mark::RolledBack { .. } | Mark::Unreadable => (
                 Code::WrongIdentity,
                 "If it has served since it was put back, the other members may have different \
@@ -89,7 +71,7 @@ impl Mark {
         };
         let message = format!(
             "the data directory {} is marked, and must not vote: {self}. {advice}{}. If a majority is lost for good, \
-             `raftctl recover` accepts this directory",
+             `raftctl recover` accepts this directory as the only survivor",
             data.display(Path::new("")),
             Error::REPLACE_NODE
         );
@@ -100,34 +82,21 @@ impl Mark {
         match self {
             Mark::RolledBack { told_by } => format!("rolled-back {told_by}\n"),
             Mark::Copied { told_by } => format!("copied {told_by}\n"),
+            Mark::Lost { told_by } => format!("lost {told_by}\n"),
             Mark::Unreadable => String::new(),
         }
     }
 
-    fn decode(text: &str) -> Option<Mark> {
+    fn decode(bytes: &[u8]) -> Option<Mark> {
+        let text = std::str::from_utf8(bytes).ok()?;
         let (cause, told_by) = text.split_once('\n')?.0.split_once(' ')?;
         let told_by = told_by.parse().ok()?;
         match cause {
             "rolled-back" => Some(Mark::RolledBack { told_by }),
             "copied" => Some(Mark::Copied { told_by }),
+            "lost" => Some(Mark::Lost { told_by }),
             _ => None,
         }
-    }
-}
-
-/// The content of the file; `None` if the directory is not marked.
-fn read(data: &dyn Disk) -> Result<Option<String>> {
-    let path = Path::new(FILE);
-    let read = || {
-        let file = data.open(path, OpenMode::Read)?;
-        let mut bytes = vec![0; file.len()?.min(FILE_BYTES_MAX) as usize];
-        let count = file.read_at(&mut bytes, 0)?;
-        io::Result::Ok(String::from_utf8_lossy(&bytes[..count]).into_owned())
-    };
-    match read() {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Error::from_io("read", data.display(path), &error)),
     }
 }
 
@@ -142,7 +111,12 @@ impl fmt::Display for Mark {
             Mark::Copied { told_by } => {
                 write!(f, "node {told_by} reported that another process runs with a copy of it")
             }
-            Mark::Unreadable => f.write_str("a member reported that it was rolled back or copied"),
+            Mark::Lost { told_by } => {
+                write!(f, "node {told_by} reported that a recovery has named it as lost")
+            }
+            Mark::Unreadable => {
+                f.write_str("a member reported that it was rolled back, copied or named as lost")
+            }
         }
     }
 }
@@ -154,7 +128,10 @@ mod tests {
 
     #[test]
     fn a_mark_survives_a_power_cut_and_keeps_the_name_of_the_first_member() {
-        for first in [Mark::RolledBack { told_by: 3 }, Mark::Copied { told_by: u64::MAX }] {
+        let told_by = u64::MAX;
+        for first in
+            [Mark::RolledBack { told_by }, Mark::Copied { told_by }, Mark::Lost { told_by }]
+        {
             for seed in 0..16 {
                 let disk = MemoryDisk::new();
                 first.store(&disk).unwrap();

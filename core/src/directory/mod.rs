@@ -32,6 +32,7 @@ pub(crate) mod lock;
 mod mark;
 mod presence;
 mod receipt;
+mod recoveries;
 mod user;
 
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
@@ -39,6 +40,8 @@ pub use layout::{check_snapshot_owner, claim, Claim};
 pub use mark::Mark;
 pub(crate) use presence::Presence;
 pub use receipt::{Receipt, Secret};
+pub use recoveries::Recoveries;
+pub(crate) use recoveries::UnfinishedPlan;
 pub(crate) use user::check_user;
 
 use lock::{DirectoryLock, KeptLock};

@@ -66,6 +66,10 @@ impl Disk for FileSystem {
         fs::remove_dir_all(self.resolve(path)?)
     }
 
+    fn delete_empty_dir(&self, path: &Path) -> io::Result<()> {
+        fs::remove_dir(self.resolve(path)?)
+    }
+
     /// Syncs the parent of every folder that it creates. If a power cut removed the folder,
     /// everything in it would be lost too.
     fn create_dir(&self, path: &Path) -> io::Result<()> {

@@ -59,6 +59,10 @@ pub trait Disk: Send + Sync + 'static {
     fn delete(&self, path: &Path) -> io::Result<()>;
     /// Deletes a folder recursively. Not atomic.
     fn delete_dir(&self, path: &Path) -> io::Result<()>;
+    /// Deletes a folder if it is empty. A disk that is not used for long may leave it.
+    fn delete_empty_dir(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
     /// Creates a folder and its missing parents. Succeeds if it already exists.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a folder durable. `""` is the root.

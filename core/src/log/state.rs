@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::codec::{put_varint, Change, EntriesHeader, Fields};
 use super::record::{HardState, LogId, Record, RecoveredGroup};
-use crate::types::ids::{GroupId, Index, Term, Uuid};
+use crate::types::ids::{GroupId, Term, Uuid};
 
 impl RecoveredGroup {
     pub(crate) fn new(log_id: LogId, group_id: GroupId) -> RecoveredGroup {
@@ -32,12 +32,6 @@ impl RecoveredGroup {
     /// The term of the last entry, or of the compacted one if the log is empty.
     pub fn last_term(&self) -> Term {
         self.terms.last().map_or(self.compacted_term, |(term, _)| *term)
-    }
-
-    /// The term of an entry, or of the nearest one that is known.
-    pub(crate) fn term_near(&self, index: Index) -> Term {
-        let run = self.terms.iter().rfind(|(_, first)| *first <= index);
-        run.map_or(self.compacted_term, |(term, _)| *term)
     }
 
     /// Applies a record. `None` if it cannot follow the records before it.

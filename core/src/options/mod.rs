@@ -14,7 +14,7 @@ use crate::security::{join_cluster_keys, Credentials};
 use crate::types::checkpoint_store::CheckpointStore;
 use crate::types::connector::Connector;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, NodeId};
+use crate::types::ids::{GroupId, NodeId};
 use crate::types::storage::Storage;
 
 pub(crate) mod address;
@@ -285,12 +285,10 @@ pub struct GroupOptions {
     /// failed to supply other members, the leader first waits for up to 64 election timeouts.
     /// The target of a requested transfer keeps the leadership, whatever its priority.
     pub priority: i64,
-    /// A new group starts from a backup in this archive. Give all initial members the same backup:
-    /// a member with a different backup, or none, is refused. Members that are added later receive
-    /// the state from the group. Ignored if the data directory already holds the group.
+    /// A new group begins with the newest backup in this archive, which may be of another cluster.
+    /// Give it to all initial members. It is ignored once the group exists, and if `backup_to` has
+    /// another backup as its newest. A group with `backup_to` does not need it: see that option.
     pub restore_from: Option<Arc<dyn Storage>>,
-    /// The index of the backup in `restore_from`. 0 means the newest one.
-    pub restore_index: Index,
     /// An automatic snapshot is taken when the last one is this old and entries have been applied
     /// since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
     /// block `apply` take at most a tenth of the time, as long as the log has room.
@@ -324,13 +322,17 @@ pub struct GroupOptions {
     /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
     /// backup. Give all members the same archive, and the same options for it. Several groups of a
     /// cluster may share an archive.
+    ///
+    /// A new group does not form while the archive has backups of it, or cannot be read. It waits
+    /// for `raftctl restore` or `raftctl start-empty`.
     pub backup_to: Option<Arc<dyn Storage>>,
     /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
     /// change.
     pub backup_interval_ms: u64,
-    /// How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
-    /// has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
-    /// the group are never removed. If both options are 0, all backups stay.
+    /// At least this many of the newest backups stay in `backup_to`. Once a newer backup has been
+    /// verified, the chains are removed in which neither this option nor `retained_backup_days`
+    /// keeps one. Backups of other formations of the group are never removed. If both options are
+    /// 0, all backups stay.
     pub retained_backups: u64,
     /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
     /// days that have one.
@@ -372,7 +374,6 @@ impl Default for GroupOptions {
             snapshot_restore_timeout_ms: 600_000,
             priority: 0,
             restore_from: None,
-            restore_index: 0,
             snapshot_interval_ms: 0,
             state_comparison_interval_ms: 0,
             snapshot_reuse_state: false,

@@ -50,18 +50,6 @@ impl<C> Context<C> {
         self.meta.raft_id
     }
 
-    /// False while a catalog takes another formation for the group, as it does after a recovery
-    /// until the adoption. That one may serve, so this node's proposals and reads wait.
-    pub fn is_current(&self) -> bool {
-        self.options.formations.is_none_or(|it| it.current == self.meta.formation)
-    }
-
-    /// Whether this replica may take part in a formation. In any other, its vote could complete a
-    /// quorum for members that do not follow this node's catalog.
-    pub fn may_take_part_in(&self, formation: Uuid) -> bool {
-        self.options.formations.is_none_or(|it| [it.current, it.challenger].contains(&formation))
-    }
-
     /// The option of that name, or less if the node's log is smaller.
     pub fn snapshot_log_bytes(&self) -> u64 {
         self.options.group.snapshot_log_bytes.min(self.options.log_bytes_max)
@@ -72,11 +60,23 @@ impl<C> Context<C> {
     }
 
     pub fn record_meta(&mut self) {
-        self.outbox.record(Record::Meta(self.meta.to_bytes()));
+        let record = self.meta_record();
+        self.outbox.record(record);
     }
 
     pub fn sync_meta(&mut self) -> Ticket {
-        self.outbox.record_synced(Record::Meta(self.meta.to_bytes()))
+        let record = self.meta_record();
+        self.outbox.record_synced(record)
+    }
+
+    /// Adds what a recovery needs to rebuild the catalog.
+    fn meta_record(&mut self) -> Record {
+        if let Some(charter) = &self.options.charter {
+            (self.meta.catalog, self.meta.data) = (charter.catalog, charter.data.clone());
+        } else if self.options.is_catalog {
+            self.meta.catalog = self.group_id();
+        }
+        Record::Meta(self.meta.to_bytes())
     }
 
     /// See [`Meta::was_removed`].

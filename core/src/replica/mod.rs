@@ -80,7 +80,7 @@
 //! | `outbox.rs` | effects on their way out, and tickets for the records that are durable |
 //! | `context.rs` | what every part needs: options, clock, identity and the outbox |
 //! | `consensus/` | the node of raft-rs, its view of the log, and the validation of its messages |
-//! | `members/` | the phase, the membership and its changes, formation, removal and returns |
+//! | `members/` | the phase, the members and their changes, formation, removal, returns, recovery |
 //! | `machine/` | the state machine's status and queue, restores, skips and comparisons |
 //! | `snapshots/` | when to take a snapshot, compaction, and transfers to other members |
 //! | `calls/` | proposals, forwarding, reads and backpressure |
@@ -120,25 +120,26 @@ mod tests;
 
 pub use self::core::Replica;
 pub use self::data::conf_change::ConfChange;
-pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
-pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
+pub use self::data::effect::{Effects, Fetch, MachineWork, SendSnapshot};
+pub use self::data::entry::{payload_of, Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{ChangeRequest, DialFailures, Event, SilentNodes, StateHash, Wanted};
 pub use self::data::held_log::{HeldLog, LogPart};
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
-pub(crate) use self::data::meta::chartered_formation_id;
-pub(crate) use self::data::meta::restored_snapshot_id;
-#[cfg(test)]
-pub(crate) use self::data::meta::Meta;
+pub(crate) use self::data::meta::{restored_snapshot_id, Meta};
 pub use self::data::options::ReplicaOptions;
 pub use self::data::sleep::{Liveness, NodeState, Sleep};
-pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX};
+pub use self::data::snapshot::{
+    Fetched, InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX,
+};
 pub use self::health::{Condition, ConditionKey, Indexes, Outline};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
-pub(crate) use self::members::eviction::{exemption, Exemption};
-pub use self::members::recovery::{may_keep_skipped, recover_alone, HeldGroup};
-pub(crate) use self::members::tombstone::with_undeleted_state;
+pub use self::members::recovery::{
+    begin_with, continue_from, may_keep_skipped, memberships, step_aside, FormerMember, HeldGroup,
+    Succession,
+};
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone, undeleted_state};
+pub(crate) use self::members::tombstone::{with_deletion, with_undeleted_state};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
 pub use crate::types::status::GroupStatus as ReplicaStatus;

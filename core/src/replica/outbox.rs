@@ -2,7 +2,7 @@
 //! and whether the log has room for more.
 
 use super::data::clock::Tick;
-use super::data::effect::{Effects, MachineWork, SendSnapshot};
+use super::data::effect::{Effects, Fetch, MachineWork, SendSnapshot};
 use crate::log::{Admission, Record};
 use crate::types::error::{Error, Result};
 use crate::types::event::GroupEvent;
@@ -129,6 +129,10 @@ impl<C> Outbox<C> {
 
     pub fn set_peers(&mut self, peers: Vec<(PeerIdentity, String)>) {
         self.effects.peers = Some(peers);
+    }
+
+    pub fn fetch(&mut self, fetch: Fetch) {
+        self.effects.fetch = Some(fetch);
     }
 
     /// Reads the entries in `[low, high)` from the log, up to `bytes_max`.

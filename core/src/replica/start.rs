@@ -14,12 +14,12 @@ use super::data::meta::Meta;
 use super::data::snapshot::{SnapshotMeta, FORMATION_INDEX, FORMATION_TERM};
 use super::machine::Machine;
 use super::members::formation::{self, Unformed};
-use super::members::{founding, initial_members, Members};
+use super::members::{founding, initial_members, succession, Members};
 use super::snapshots::Snapshots;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, Record, RecoveredGroup};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, RaftId, Uuid};
+use crate::types::ids::{Index, RaftId, Term, Uuid};
 use crate::types::problem::ProblemKind;
 
 /// What the log says about the group.
@@ -57,13 +57,18 @@ pub fn examine<'a, C>(cx: &mut Context<C>, group: Option<&'a RecoveredGroup>) ->
         tracing::info!(group, "the group was forgotten on this node, which waits to be added");
         return Ok(Found::Unformed(Unformed::Waiting));
     }
+    if cx.meta.awaits_successor() {
+        succession::connect(cx, group)?;
+        return Ok(Found::Unformed(Unformed::Waiting));
+    }
     if !cx.meta.stop_reason.is_empty() {
         let problem = ProblemKind::Superseded.with(&*cx.meta.stop_reason);
         return Err(Error::of_problem(Code::WrongIdentity, problem));
     }
     // If the first record of the group was lost, the replica has never voted, so it can form again.
     let has_begun = group.compacted_index > 0 || !group.membership.is_empty();
-    match !cx.meta.formation.is_nil() && (has_begun || cx.meta.initial_nodes.is_empty()) {
+    let has_formation = !cx.meta.formation.is_nil() || cx.meta.is_source();
+    match has_formation && (has_begun || cx.meta.initial_nodes.is_empty()) {
         true => Ok(Found::Formed(group)),
         false => begin(cx),
     }
@@ -210,6 +215,40 @@ impl<C> Starter<'_, C> {
         log.reset(index, term);
         snapshots.on_log_replaced(cx, index);
         members.connect(cx);
+        let membership = members.membership();
+        Consensus::start(cx, log, Start { hard_state, applied: index, membership })
+    }
+
+    /// Replaces the log of a replica that has stepped aside by a snapshot of the successor, whose
+    /// leader is in `leader_term`, and lists this node as `raft_id`.
+    pub fn join_successor(
+        self,
+        raft_id: RaftId,
+        leader_term: Term,
+        first: SnapshotMeta,
+    ) -> Result<Consensus> {
+        let Starter { cx, members, machine, snapshots, mut log } = self;
+        initial_members::check_joining(&cx.options.group)?;
+        let SnapshotMeta { snapshot, index, term, membership } = first.clone();
+        tracing::info!(
+            group = cx.group_id(),
+            index,
+            "the recovered state replaces this node's own"
+        );
+        // Between these two records of the meta, the log counts for neither formation.
+        cx.meta.drop_log();
+        cx.record_meta();
+        let hard_state = HardState { term: leader_term, vote: RaftId::NONE, commit: index };
+        members.reset(
+            cx,
+            &first,
+            Record::Reset { index, term, membership, snapshot, hard_state },
+        )?;
+        cx.meta.enter_successor();
+        cx.meta.raft_id = raft_id;
+        machine.on_log_replaced(first, Some(cx.sync_meta()));
+        log.reset(index, term);
+        snapshots.on_log_replaced(cx, index);
         let membership = members.membership();
         Consensus::start(cx, log, Start { hard_state, applied: index, membership })
     }

@@ -13,6 +13,7 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::problem::Problem;
+use crate::types::storage::Storage;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(crate) type ControlHandler =
@@ -44,8 +45,12 @@ pub(crate) enum Handler {
         group_id: GroupId,
         check: ChangeCheck,
     },
-    /// The entries of this group delete replicas, so they may use the spare space of a full log.
-    FreesSpace(GroupId),
+    /// The node's catalog. Its entries delete replicas, so they may use the spare space of a full
+    /// log. `archive` is its `backup_to`, which only its groups write backups to.
+    Catalog {
+        group_id: GroupId,
+        archive: Option<Arc<dyn Storage>>,
+    },
     Health(Arc<dyn Fn() -> HealthReport + Send + Sync>),
 }
 
@@ -102,9 +107,16 @@ impl Handlers {
         check.map_or(Ok(()), |check| check(steps))
     }
 
-    pub(super) fn group_that_frees_space(&self) -> Option<GroupId> {
+    pub(crate) fn catalog(&self) -> Option<GroupId> {
         self.0.lock().handlers.values().find_map(|handler| match handler {
-            Handler::FreesSpace(group_id) => Some(*group_id),
+            Handler::Catalog { group_id, .. } => Some(*group_id),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn catalog_archive(&self) -> Option<Arc<dyn Storage>> {
+        self.0.lock().handlers.values().find_map(|handler| match handler {
+            Handler::Catalog { archive, .. } => archive.clone(),
             _ => None,
         })
     }

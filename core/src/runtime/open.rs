@@ -58,8 +58,14 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
 
     directory.begin_opening(storage.opening(&mut random))?;
     let secret = Secret::load_or_store(&*directory.disk(directory.path()), new_secret()?)?;
-    let mut transport =
-        transport_options(&options, directory.identity(), secret, security.clone(), random.next());
+    let mut transport = transport_options(
+        &options,
+        directory.identity(),
+        &storage,
+        secret,
+        security.clone(),
+        random.next(),
+    );
     let (sockets, waker) = TcpSockets::bind(&mut transport)?;
     let connected = Connected {
         address: sockets.local_address().to_string(),

@@ -10,7 +10,9 @@ use super::system::random::Random;
 use super::system::System;
 use super::watched_store::WatchedStore;
 use crate::deliberate::{is_on, Bug};
-use crate::directory::{check_snapshot_owner, Identity, Mark, Opening, Presence};
+use crate::directory::{
+    check_snapshot_owner, Identity, Mark, Opening, Presence, Recoveries, UnfinishedPlan,
+};
 use crate::disk::Disk;
 use crate::log::{
     check_journal_exists, CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup,
@@ -39,6 +41,7 @@ pub(super) struct Disks {
 pub(super) struct Storage {
     pub(super) data: Arc<dyn Disk>,
     pub(super) presence: Presence,
+    pub(super) recoveries: Recoveries,
     pub(super) log: Log,
     pub(super) checkpoint_store: Option<Arc<WatchedStore>>,
     /// The records of the node itself.
@@ -61,9 +64,11 @@ impl Storage {
     ) -> Result<Storage> {
         let supervisor = Supervisor::new(system, options.snapshot_transfers_max as usize);
         let data = disks.data;
+        UnfinishedPlan(&*data).check_absent()?;
         if let Some(mark) = Mark::find(&*data)?.filter(|_| !is_on(Bug::StartWithAMarkedDirectory)) {
             return Err(mark.refusal(&*data));
         }
+        let recoveries = Recoveries::load(&*data)?;
         let watch = |store| Arc::new(WatchedStore::new(store, supervisor.clone()));
         let checkpoint_store = options.checkpoint_store.clone().map(watch);
         let checkpoint = checkpoint_store.clone().map_or(disks.checkpoint, |store| {
@@ -110,6 +115,7 @@ impl Storage {
         Ok(Storage {
             data,
             presence,
+            recoveries,
             log,
             checkpoint_store,
             own,

@@ -223,11 +223,16 @@ impl Catalog {
     /// Called once the log has durably recorded that this snapshot replaced the replica's state.
     pub(super) fn confirm(&mut self, group_id: GroupId, snapshot: Uuid) {
         let Some(slot) = self.slot(group_id, snapshot) else { return };
-        if let State::Unconfirmed(manifest) = &slot.state {
-            let index = manifest.point.index;
-            slot.state = State::Ready(manifest.clone());
-            self.supersede(group_id, snapshot, index);
+        let State::Unconfirmed(manifest) = &slot.state else { return };
+        let index = manifest.point.index;
+        slot.state = State::Ready(manifest.clone());
+        // The state from before a recovery may have a higher index.
+        for (other, slot) in self.groups.get_mut(&group_id).into_iter().flatten() {
+            if *other != snapshot && matches!(slot.state, State::Ready(_)) {
+                slot.state = State::Obsolete;
+            }
         }
+        self.supersede(group_id, snapshot, index);
     }
 
     /// The newest snapshot that is consistent with the log. If there is only a damaged one,

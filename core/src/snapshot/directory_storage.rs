@@ -18,6 +18,8 @@ const NEW: &str = ".new";
 /// The suffix of a block that is not durable yet. If the process dies, the next one must sync the
 /// block before relying on it.
 const UNSYNCED: &str = ".unsynced";
+/// The folder of backups.
+const ARCHIVE: &str = "backups";
 /// The maximum number of blocks synced together. Each holds an open file until then.
 const UNSYNCED_FILES_MAX: usize = 32;
 /// The maximum number of bytes synced together.
@@ -47,6 +49,8 @@ struct Unsynced {
     blocks: BTreeMap<PathBuf, (Arc<dyn File>, usize)>,
     /// Folders in which names have changed.
     folders: BTreeSet<PathBuf>,
+    /// Folders of an archive that have lost objects. Each is used once, and deleted when empty.
+    shrunk_folders: BTreeSet<PathBuf>,
     /// The error of a sync triggered by `put`. Earlier blocks may be lost, so the next `sync`
     /// must fail too.
     failure: Option<Error>,
@@ -62,12 +66,13 @@ impl std::fmt::Debug for DirectoryStorage {
 }
 
 impl DirectoryStorage {
-    /// Opens a storage in a folder, for example on another disk or a network drive. The folder
-    /// is created if it is missing. The storage leaves 32 MiB of the disk free, because the log
-    /// may share it.
+    /// A storage in a folder, for example on another disk or a network drive. The storage leaves
+    /// 32 MiB of the disk free, because the log may share it.
     ///
-    /// **Errors**: `InvalidArgument` for an empty path; `PermissionDenied`, `NoSpace` or `Io` if
-    /// the folder cannot be created.
+    /// This call does not touch the disk, so an archive that is out of order keeps no program from
+    /// starting. The folder is created when it is first used.
+    ///
+    /// **Errors**: `InvalidArgument` for an empty path.
     pub fn at(path: impl AsRef<Path>) -> Result<DirectoryStorage> {
         let path = path.as_ref();
         // The program may change the current directory.
@@ -75,10 +80,7 @@ impl DirectoryStorage {
             let message = format!("'{}' cannot be the path of a storage: {error}", path.display());
             Error::rejected(Code::InvalidArgument, message)
         })?;
-        let storage = DirectoryStorage::open(Arc::new(FileSystem::new(path)), FREE_BYTES_MIN)?;
-        let root = Path::new("");
-        storage.on_disk("create", root, storage.disk.create_dir(root))?;
-        Ok(storage)
+        DirectoryStorage::open(Arc::new(FileSystem::new(path)), FREE_BYTES_MIN)
     }
 
     /// Opens the storage at the root of `disk`. Several nodes and processes may use it
@@ -152,12 +154,11 @@ impl DirectoryStorage {
         self.on_disk("delete", &unsynced, self.disk.delete(&unsynced))
     }
 
-    fn check_space(&self, name: &str, bytes: usize) -> Result<()> {
+    fn check_space(&self, bytes: usize) -> Result<()> {
         let root = Path::new("");
         let available = self.disk.available_bytes();
         let available = self.on_disk("ask for the free space of", root, available)?;
-        // A prune must be able to write its marks, or a full archive would stay full.
-        let min = if name.starts_with("backup-marks/") { 0 } else { self.free_bytes_min };
+        let min = self.free_bytes_min;
         if available >= min.saturating_add(bytes as u64) {
             return Ok(());
         }
@@ -309,7 +310,12 @@ impl DirectoryStorage {
         }
         // Any other error must fail the listing, which would otherwise lack the folder's objects.
         match self.disk.list(path) {
-            Err(error) if matches!(error.kind(), NotFound | NotADirectory | PermissionDenied) => {
+            Err(error) if error.kind() == NotADirectory => Ok(false),
+            // What has been deleted meanwhile passes for an empty folder, and so is not listed.
+            Err(error) if error.kind() == NotFound => {
+                self.on_disk("examine", path, self.disk.exists(path)).map(|exists| !exists)
+            }
+            Err(error) if error.kind() == PermissionDenied && !path.starts_with(ARCHIVE) => {
                 Ok(false)
             }
             listed => self.on_disk("list", path, listed).map(|_| true),
@@ -337,7 +343,7 @@ impl Storage for DirectoryStorage {
         let path = Path::new(name);
         let folder = path.parent().unwrap_or(Path::new(""));
         self.on_disk("create", folder, self.disk.create_dir(folder))?;
-        self.check_space(name, content.len())?;
+        self.check_space(content.len())?;
         let (new, file) = self.create(name)?;
         let written = self.write(&new, file, path, content);
         if written.is_err() {
@@ -365,6 +371,10 @@ impl Storage for DirectoryStorage {
         let was_unsynced = self.is_synced_later(path) && self.delete(&unsynced_path(path))?;
         if self.delete(path)? || was_unsynced {
             unsynced.folders.extend(path.parent().map(Path::to_path_buf));
+            if path.starts_with(ARCHIVE) {
+                // Those of the chain and of its formation.
+                unsynced.shrunk_folders.extend(path.ancestors().skip(1).take(2).map(PathBuf::from));
+            }
             return Ok(());
         }
         // The object may only be hidden.
@@ -372,12 +382,18 @@ impl Storage for DirectoryStorage {
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
-        self.check_not_linked(Path::new(prefix.trim_end_matches('/')))?;
-        let mut names = Vec::new();
-        let mut folders = vec![prefix.trim_end_matches('/').to_string()];
+        let (root, top) = (Path::new(""), prefix.trim_end_matches('/'));
+        if !self.is_exclusive {
+            // A folder that cannot even be created is out of order, and must not pass for empty.
+            (self.check_owner)()?;
+            self.on_disk("create", root, self.disk.create_dir(root))?;
+        }
+        self.check_not_linked(Path::new(top))?;
+        let (mut names, mut folders) = (Vec::new(), vec![top.to_string()]);
         while let Some(folder) = folders.pop() {
             let listed = self.list_folder(Path::new(&folder))?;
-            if !self.is_exclusive {
+            // Whoever relies on the objects of a folder lists that very folder.
+            if !self.is_exclusive && folder == top {
                 self.sync_later(Path::new(&folder), &listed);
             }
             for name in listed {
@@ -405,6 +421,9 @@ impl Storage for DirectoryStorage {
         let mut result = Ok(());
         while let Some(folder) = unsynced.folders.first() {
             match self.disk.sync_dir(folder) {
+                // Any node may delete a chain. A backup lists its own after the sync.
+                Err(error)
+                    if error.kind() == io::ErrorKind::NotFound && folder.starts_with(ARCHIVE) => {}
                 // Its objects are lost, which fails this call. Later calls do not depend on them.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
                     result = self.on_disk("sync", folder, Err(error));
@@ -412,6 +431,10 @@ impl Storage for DirectoryStorage {
                 synced => self.on_disk("sync", folder, synced)?,
             }
             unsynced.folders.pop_first();
+        }
+        while let Some(folder) = unsynced.shrunk_folders.pop_last() {
+            // An empty folder that stays only makes the listings slower.
+            let _ = self.disk.delete_empty_dir(&folder);
         }
         result
     }

@@ -43,6 +43,7 @@ pub use link::Link;
 pub use manifest::{Manifest, SnapshotPoint};
 pub use receiver::receive_snapshot;
 pub use sender::{send_snapshot, Source};
+pub(crate) use store::MANIFESTS;
 pub use store::{SnapshotPin, SnapshotStore};
 pub(crate) use writer::StoreWriter;
 

@@ -29,7 +29,7 @@ use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
 
 pub(super) const BLOCKS: &str = "blocks/";
-pub(super) const MANIFESTS: &str = "manifests/";
+pub(crate) const MANIFESTS: &str = "manifests/";
 pub(super) const PARTIAL: &str = "partial/";
 /// The prefixes of all object names, without the `/`.
 pub(super) const FOLDERS: [&str; 3] = ["blocks", "manifests", "partial"];

@@ -4,7 +4,8 @@
 //!
 //! Each function takes the options with which the node is opened. It uses the directories and the
 //! `checkpoint_store`, and never calls a `snapshot_storage`. If `cluster` or `node_id` is set, it
-//! must match the directory. See `docs/operations.md` for when to use which repair.
+//! must match the directory. `docs/recovery.md` describes the procedure of [`inventory`], [`plan`]
+//! and [`apply`], and `docs/operations.md` the other repairs.
 //!
 //! **Threads**: any thread. The functions block, and no node can open the directory meanwhile.
 //!
@@ -16,10 +17,26 @@ use crate::options::NodeOptions;
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, NodeId, Uuid};
 
+mod apply;
+mod holders;
+mod inventory;
 mod node;
+mod plan;
+mod planner;
 mod read_only;
+mod report;
+mod survivors;
+#[cfg(test)]
+mod tests;
+mod text_file;
 
+pub use inventory::Inventory;
 pub use node::StoppedGroup;
+pub use plan::Plan;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use plan::{Decision, Fate};
+pub use planner::plan;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use {node::StoppedNode, read_only::ReadOnlyNode};
@@ -34,8 +51,8 @@ pub struct Inspection {
     pub node_id: NodeId,
     /// Identifies the data directory.
     pub incarnation: Uuid,
-    /// Why the node does not start, if a member has reported its directory as rolled back or
-    /// copied.
+    /// Why the node does not start, if a member has reported its directory as rolled back,
+    /// copied or lost.
     pub mark: Option<String>,
     /// The groups that the node holds, by ascending id.
     pub groups: Vec<StoppedGroup>,
@@ -70,25 +87,30 @@ pub fn verify(options: &NodeOptions) -> Result<()> {
     all.map_or(Ok(()), Err)
 }
 
-/// Makes this node the only member of a group that has permanently lost its majority. Durable on
-/// return.
+/// Describes the directory for [`plan`]. Like [`inspect`], it writes nothing.
 ///
-/// **This can lose acknowledged writes**: those that only other members have. It asks no question,
-/// so show the operator the result of [`inspect`] first. Recover one node only: the one with the
-/// highest `last_term`, and among those the highest `last_index`. The others are refused until they
-/// have forgotten the group and were added again. A mark is lifted once every group of the
-/// directory is recovered or forgotten.
+/// **Errors**: `InvalidArgument` if an [`apply`] was interrupted; `Corrupted`; as [`inspect`].
+pub fn inventory(options: &NodeOptions) -> Result<Inventory> {
+    read_only::ReadOnlyNode::open(options)?.inventory()
+}
+
+/// Applies this node's part of a plan, and lifts its [mark](Inspection::mark). Durable on return.
+/// It is safe to repeat. If it is interrupted, the node does not start until it was repeated.
 ///
-/// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is not a member.
-pub fn recover(options: &NodeOptions, group_id: GroupId) -> Result<()> {
-    repair(options, |node| node.recover(group_id))
+/// **This can lose acknowledged writes**: those that only the lost nodes have. It asks no question,
+/// so show the plan to the operator first, and have them confirm that no lost node can start.
+///
+/// **Errors**: `InvalidArgument`, which changes nothing, if the plan was not made from this
+/// directory as it is now.
+pub fn apply(options: &NodeOptions, plan: &Plan) -> Result<()> {
+    repair(options, |node| node.apply(plan).map(drop))
 }
 
 /// Deletes this node's data of a group. If the group has formed, the node never forms it again, and
 /// can only join as a new member. Durable on return.
 ///
 /// **With `force`, this can lose acknowledged writes.** Use it only if the node was removed from
-/// the group, or the group was recovered without it.
+/// the group.
 ///
 /// If a catalog has deleted the replica, and its callback `delete` has yet to succeed, this records
 /// that the caller has deleted the program's state instead. That needs `force` too.

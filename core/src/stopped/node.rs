@@ -1,17 +1,17 @@
 //! The open directory of a stopped node, and the repairs on it.
 
+use std::path::Path;
 use std::sync::Arc;
 
-use crate::directory::{check_user, Access, Claim, Directory, Identity, Mark, Secret};
-use crate::disk::FileSystem;
+use crate::directory::{check_user, Access, Claim, Directory, Identity, Mark, UnfinishedPlan};
+use crate::disk::{Disk, FileSystem};
 use crate::log::{
     check_journal_exists, check_sled_usable, CheckpointPlace, Log, LogOptions, LogStatus,
-    ProgramStore, Record, RecoveredGroup, SLED_FOLDER,
+    ProgramStore, RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
 use crate::replica::{
-    is_tombstone, may_keep_skipped, recover_alone, tombstone, undeleted_state,
-    with_undeleted_state, HeldGroup,
+    is_tombstone, may_keep_skipped, tombstone, undeleted_state, with_undeleted_state, HeldGroup,
 };
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
@@ -23,16 +23,19 @@ const OWN_RECORDS: GroupId = 0;
 /// How many bytes of entries are read at once.
 const READ_BYTES: u64 = 4 << 20;
 
-/// The open directory of a stopped node. No node can open it meanwhile.
+/// The open directory of a stopped node. No node can open it meanwhile. Close it after a repair:
+/// it describes the groups as they were opened.
 pub struct StoppedNode {
-    identity: Identity,
-    log: Log,
-    groups: Vec<RecoveredGroup>,
-    /// The tombstones of the groups whose states the program has yet to delete.
-    undeleted: Vec<RecoveredGroup>,
-    snapshots: SnapshotStore,
-    /// Released last.
-    directory: Directory,
+    pub(super) identity: Identity,
+    /// The root of the data directory.
+    pub(super) data: Arc<dyn Disk>,
+    pub(super) log: Log,
+    /// The logs of all groups as they were opened, tombstones included, by ascending id.
+    pub(super) logs: Vec<RecoveredGroup>,
+    pub(super) snapshots: SnapshotStore,
+    pub(super) snapshot_disk: Arc<dyn Disk>,
+    /// Released last. `None` in the simulator.
+    directory: Option<Directory>,
 }
 
 /// A group in the directory of a stopped node.
@@ -89,22 +92,32 @@ impl StoppedNode {
     }
 
     pub(super) fn load(directory: Directory, checkpoint: CheckpointPlace) -> Result<StoppedNode> {
-        let disk = directory.disk(&directory.log_directory());
-        if !directory.identity().openings.is_empty() {
-            check_journal_exists(disk.clone())?;
-        }
+        let [data, log, snapshots] =
+            [directory.path(), &directory.log_directory(), &directory.snapshot_directory()]
+                .map(|folder| directory.disk(folder));
         let options = LogOptions { checkpoint, ..LogOptions::default() };
-        let (mut log, mut groups) = Log::open(disk, options)?;
-        log.keep_oldest(&mut groups);
-        let disk = directory.disk(&directory.snapshot_directory());
-        let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
-        let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
-        groups.retain(|group| group.group_id != OWN_RECORDS);
-        groups.sort_by_key(|group| group.group_id);
-        let undeleted = groups.iter().filter(|it| undeleted_state(it).is_some()).cloned().collect();
-        groups.retain(|group| !is_tombstone(group));
-        let identity = directory.identity().clone();
-        Ok(StoppedNode { identity, log, groups, undeleted, snapshots, directory })
+        let node = StoppedNode::on_disks(data, log, snapshots, options)?;
+        Ok(StoppedNode { directory: Some(directory), ..node })
+    }
+
+    /// Opens a node whose folders are the roots of these disks. The caller keeps others out.
+    pub fn on_disks(
+        data: Arc<dyn Disk>,
+        log: Arc<dyn Disk>,
+        snapshot_disk: Arc<dyn Disk>,
+        options: LogOptions,
+    ) -> Result<StoppedNode> {
+        let identity = find_identity(&*data)?;
+        if !identity.openings.is_empty() {
+            check_journal_exists(log.clone())?;
+        }
+        let (mut log, mut logs) = Log::open(log, options)?;
+        log.keep_oldest(&mut logs);
+        let storage = Arc::new(DirectoryStorage::open_exclusively(snapshot_disk.clone(), 0)?);
+        let snapshots = SnapshotStore::open(storage, &logs, BlockSizes::default())?;
+        logs.retain(|group| group.group_id != OWN_RECORDS);
+        logs.sort_by_key(|group| group.group_id);
+        Ok(StoppedNode { identity, data, log, logs, snapshots, snapshot_disk, directory: None })
     }
 
     pub fn identity(&self) -> &Identity {
@@ -112,31 +125,32 @@ impl StoppedNode {
     }
 
     /// The mark that keeps the node from starting, if a member has reported its directory as rolled
-    /// back or copied.
+    /// back, copied or lost.
     pub fn mark(&self) -> Result<Option<Mark>> {
-        Mark::find(&self.data())
+        Mark::find(&*self.data)
     }
 
     /// Lets a marked node start again. If it really lacks votes or entries, its groups can lose
     /// acknowledged writes. A member that remembers a later state of the node marks it again.
     /// Durable on return.
     pub fn lift_mark(&mut self) -> Result<()> {
-        Mark::lift(&self.data())
-    }
-
-    fn data(&self) -> FileSystem {
-        FileSystem::new(self.directory.path().to_path_buf())
+        Mark::lift(&*self.data)
     }
 
     pub fn groups(&self) -> Result<Vec<StoppedGroup>> {
-        self.groups.iter().map(|group| self.describe(group)).collect()
+        self.replicas().map(|group| self.describe(group)).collect()
+    }
+
+    fn replicas(&self) -> impl Iterator<Item = &RecoveredGroup> {
+        self.logs.iter().filter(|group| !is_tombstone(group))
     }
 
     /// The groups whose replicas a catalog has deleted here, and whose states the program has yet
     /// to delete. Their ids do not start until it has, or until they are
     /// [forgotten](StoppedNode::forget_group).
     pub fn undeleted_states(&self) -> Vec<GroupId> {
-        self.undeleted.iter().map(|group| group.group_id).collect()
+        let undeleted = self.logs.iter().filter(|group| undeleted_state(group).is_some());
+        undeleted.map(|group| group.group_id).collect()
     }
 
     fn describe(&self, group: &RecoveredGroup) -> Result<StoppedGroup> {
@@ -153,7 +167,7 @@ impl StoppedNode {
             raft_id: held.raft_id.raw(),
             generation: held.generation,
             formation: held.formation,
-            former_formations: held.former_formations,
+            former_formations: held.predecessors,
             members: held.members,
             term: group.hard_state.term,
             commit_index: group.hard_state.commit.max(group.compacted_index),
@@ -176,7 +190,7 @@ impl StoppedNode {
     /// bytes read so far.
     pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Vec<Error> {
         let (mut damage, mut bytes) = (Vec::new(), 0);
-        for group in &self.groups {
+        for group in self.replicas() {
             let reader = self.log.reader(group.log_id);
             let mut next = group.compacted_index + 1;
             while next <= group.last_index {
@@ -218,64 +232,6 @@ impl StoppedNode {
         Ok(())
     }
 
-    /// Makes this node the only member of a group that has permanently lost its majority. Entries
-    /// that the others acknowledged but this node lacks are lost. Durable on return.
-    ///
-    /// A [mark](StoppedNode::mark) is lifted when no [undecided
-    /// group](StoppedNode::undecided_groups) remains.
-    ///
-    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is not a member.
-    pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
-        let (log_id, records) = (self.group(group_id)?.log_id, self.recovery_records(group_id)?);
-        // Otherwise a former member could mark the recovered directory.
-        Secret::revoke(&self.data())?;
-        for record in records {
-            self.log.append(log_id, record, true);
-        }
-        self.sync()?;
-        self.update_mark(group_id).map_err(|error| {
-            let message = format!(
-                "group {group_id} was recovered on this node, so recover it on no other. But the \
-                 directory may still be marked: {}. Repeat the command here",
-                error.message
-            );
-            Error::unknown(error.code, message)
-        })
-    }
-
-    /// Fails as [`StoppedNode::recover`] would, and changes nothing.
-    pub fn check_recoverable(&self, group_id: GroupId) -> Result<()> {
-        self.recovery_records(group_id).map(drop)
-    }
-
-    fn recovery_records(&self, group_id: GroupId) -> Result<Vec<Record>> {
-        let group = self.group(group_id)?;
-        let nonce = getrandom::u64().map_err(|error| {
-            Error::rejected(Code::Io, format!("the system gave no random numbers: {error}"))
-        })?;
-        recover_alone(group, &*self.log.reader(group.log_id), self.identity.node_id, nonce)
-    }
-
-    fn update_mark(&mut self, group_id: GroupId) -> Result<()> {
-        match (self.mark()?, &self.undecided_groups()?[..]) {
-            (None, _) => Ok(()),
-            (Some(_), undecided) if undecided.iter().all(|other| *other == group_id) => {
-                self.lift_mark()
-            }
-            (Some(_), _) => Mark::record_recovery(&self.data(), group_id),
-        }
-    }
-
-    /// The groups that keep the directory marked: each must be recovered or forgotten. That
-    /// includes a group whose only member is this node, because it may have grown since the copy
-    /// was made. Empty if the directory is not marked.
-    pub fn undecided_groups(&self) -> Result<Vec<GroupId>> {
-        let (is_marked, recovered) =
-            (self.mark()?.is_some(), Mark::recovered_groups(&self.data())?);
-        let groups = self.groups.iter().map(|group| group.group_id);
-        Ok(groups.filter(|group_id| is_marked && !recovered.contains(group_id)).collect())
-    }
-
     /// Deletes this node's data for a group. If the group has formed, a tombstone remains: the node
     /// never forms the group again, and can only join as a new member. Durable on return.
     ///
@@ -286,32 +242,33 @@ impl StoppedNode {
     /// `even_if_formed` is not set, because its members may depend on this node's
     /// votes and entries.
     pub fn forget_group(&mut self, group_id: GroupId, even_if_formed: bool) -> Result<()> {
-        if let Some(position) = self.undeleted.iter().position(|it| it.group_id == group_id) {
-            return self.forget_undeleted_state(position, even_if_formed);
+        UnfinishedPlan(&*self.data).check_absent()?;
+        let group = self.log_of(group_id).cloned();
+        if let Some(group) = group.as_ref().filter(|group| undeleted_state(group).is_some()) {
+            return self.forget_undeleted_state(group, even_if_formed);
         }
-        let group = self.group(group_id)?.clone();
+        let group = group.filter(|group| !is_tombstone(group)).ok_or_else(|| {
+            let message = format!("this node holds nothing of group {group_id}");
+            Error::rejected(Code::GroupNotFound, message)
+        })?;
         let tombstone = tombstone(&group)?;
         if !even_if_formed && tombstone.is_some() {
             let message = format!(
                 "group {group_id} has formed, and its members may depend on what this node holds. \
-                 If it was removed from the group, or the group was recovered without it, repeat \
+                 If it was removed from the group, repeat \
                  this with --force (`force` in a program). If this node is its only member, that \
                  deletes the group"
             );
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }
         self.log.forget_group(&group, tombstone);
-        self.groups.retain(|group| group.group_id != group_id);
+        self.logs.retain(|group| group.group_id != group_id);
         self.sync()?;
-        // A marked directory without a recovered group is to be emptied, not started.
-        if !self.groups.is_empty() && self.undecided_groups()?.is_empty() {
-            self.lift_mark()?;
-        }
         self.snapshots.remove_group(group_id)
     }
 
-    fn forget_undeleted_state(&mut self, position: usize, is_deleted: bool) -> Result<()> {
-        let RecoveredGroup { group_id, log_id, ref meta, .. } = self.undeleted[position];
+    fn forget_undeleted_state(&mut self, group: &RecoveredGroup, is_deleted: bool) -> Result<()> {
+        let RecoveredGroup { group_id, log_id, ref meta, .. } = *group;
         if !is_deleted {
             let message = format!(
                 "the log of group {group_id} is deleted, but the program has yet to delete its \
@@ -324,19 +281,16 @@ impl StoppedNode {
         let tombstone = with_undeleted_state(Some(meta), self.identity.incarnation, None)?;
         self.snapshots.remove_group(group_id)?;
         self.log.set_tombstone(group_id, Some(log_id), tombstone);
-        self.undeleted.remove(position);
+        self.logs.retain(|group| group.group_id != group_id);
         self.sync()
     }
 
-    fn group(&self, group_id: GroupId) -> Result<&RecoveredGroup> {
-        let found = self.groups.iter().find(|group| group.group_id == group_id);
-        found.ok_or_else(|| {
-            let message = format!("this node holds nothing of group {group_id}");
-            Error::rejected(Code::GroupNotFound, message)
-        })
+    pub(super) fn log_of(&self, group_id: GroupId) -> Option<&RecoveredGroup> {
+        let position = self.logs.binary_search_by_key(&group_id, |group| group.group_id);
+        position.ok().map(|position| &self.logs[position])
     }
 
-    fn sync(&mut self) -> Result<()> {
+    pub(super) fn sync(&mut self) -> Result<()> {
         if let Some(barrier) = self.log.begin_barrier() {
             let finished = barrier.run();
             self.log.finish_barrier(finished)?;
@@ -354,7 +308,7 @@ impl StoppedNode {
     /// Releases the directory for the node.
     pub fn close(self) -> Result<()> {
         self.log.close()?;
-        self.directory.release()
+        self.directory.map_or(Ok(()), Directory::release)
     }
 }
 
@@ -364,6 +318,13 @@ pub(super) fn program_store(options: &NodeOptions, directory: &Directory) -> Opt
     Some(ProgramStore { store, owner: directory.identity().store_owner() })
 }
 
+fn find_identity(data: &dyn Disk) -> Result<Identity> {
+    Identity::find(data)?.ok_or_else(|| {
+        let place = data.display(Path::new(""));
+        Error::rejected(Code::NotFound, format!("{place} is not the data directory of a node"))
+    })
+}
+
 pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Directory> {
     if options.checkpoint_store.is_none() {
         check_sled_usable()?;
@@ -371,11 +332,7 @@ pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Di
     let path = &options.directory;
     let log_directory = options.log_directory.as_deref();
     let snapshot_directory = options.snapshot_directory.as_deref();
-    let missing = || {
-        let message = format!("{} is not the data directory of a node", path.display());
-        Error::rejected(Code::NotFound, message)
-    };
-    let identity = Identity::find(&FileSystem::new(path.to_path_buf()))?.ok_or_else(missing)?;
+    let identity = find_identity(&FileSystem::new(path.to_path_buf()))?;
     // Opening would create a folder whose name is mistyped.
     if let Some(folder) =
         [log_directory, snapshot_directory].into_iter().flatten().find(|folder| !folder.exists())

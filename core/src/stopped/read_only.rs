@@ -5,6 +5,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::inventory::Inventory;
 use super::node::{open_directory, program_store, StoppedGroup, StoppedNode};
 use crate::directory::{Access, Identity, Mark};
 use crate::disk::open_regular;
@@ -58,6 +59,13 @@ impl ReadOnlyNode {
     /// See [`StoppedNode::undeleted_states`].
     pub fn undeleted_states(&self) -> Vec<GroupId> {
         self.node.undeleted_states()
+    }
+
+    /// See [`StoppedNode::inventory`].
+    pub fn inventory(&self) -> Result<Inventory> {
+        let inventory = self.node.inventory();
+        let Some(copy) = &self.copy else { return inventory };
+        inventory.map_err(|error| copy.blame_original(error))
     }
 
     /// See [`StoppedNode::verify`].

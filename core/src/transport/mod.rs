@@ -43,6 +43,7 @@ use crate::log::Lsn;
 use crate::os::stream::Stream;
 use crate::types::ids::{NodeId, FEATURE_LEVEL};
 use crate::types::message::{Envelope, PeerIdentity};
+use crate::wire::handshake::PLANS_MAX;
 use crate::wire::PeerInfo;
 
 mod accept;
@@ -55,6 +56,7 @@ mod options;
 mod outgoing;
 mod peer;
 mod receive;
+mod recovered;
 mod renewal;
 mod resolver;
 mod rival;
@@ -98,15 +100,16 @@ pub enum Inbound {
     Connected {
         peer: PeerIdentity,
     },
-    /// A member reports, or any node proves, that this node's data directory was rolled back or
-    /// that a copy of it is running. This node must stop.
+    /// A member reports, or any node proves, that this node's data directory must not vote. This
+    /// node must stop.
     Marked {
         mark: Mark,
     },
     /// A node that dialed this one claims, without a valid receipt, that our data directory was
-    /// rolled back. This node stops only if the claim comes from an authenticated member.
+    /// rolled back or lost. This node stops only if the claim comes from an authenticated member.
     Doubted {
         by: PeerIdentity,
+        mark: Mark,
         is_proven: bool,
     },
     /// Envelopes to this peer can no longer be sent.
@@ -255,6 +258,7 @@ impl Transport {
             openings: self.options.openings.clone(),
             position: self.position,
             receipt: None,
+            plans: self.options.recoveries.plans.iter().rev().take(PLANS_MAX).copied().collect(),
             feature_level: FEATURE_LEVEL,
             advertised_address: self.options.advertised_address.clone(),
             frame_bytes_max: self.options.frame_bytes_max,

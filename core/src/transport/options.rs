@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::directory::{Opening, Secret};
+use crate::directory::{Opening, Recoveries, Secret};
 use crate::security::Security;
 use crate::types::message::PeerIdentity;
 
@@ -15,6 +15,8 @@ pub struct TransportOptions {
     pub openings: Vec<Opening>,
     /// The secret of the data directory. Without it, the node issues and accepts no receipts.
     pub secret: Option<Secret>,
+    /// The recovery plans that the data directory has applied.
+    pub recoveries: Recoveries,
     /// `host:port` or `[ipv6]:port`. With port 0 the system chooses a free port.
     pub listen_address: String,
     /// The address that peers are told to dial; empty for the address on which this node listens.
@@ -48,6 +50,7 @@ impl TransportOptions {
             identity,
             openings: Vec::new(),
             secret: None,
+            recoveries: Recoveries::default(),
             listen_address: "127.0.0.1:0".to_string(),
             advertised_address: String::new(),
             security: None,

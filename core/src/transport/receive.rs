@@ -7,7 +7,7 @@ use super::connector::{Failure, Purpose, ABANDONED};
 use super::peer::{Advertised, Loss, Peer};
 use super::rival::ConnectedOpening;
 use super::rollback::proves_rollback;
-use super::{Inbound, Intent, Refuser, Transport};
+use super::{recovered, Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{Mark, Opening, Receipt};
 use crate::os::stream::Stream;
@@ -205,19 +205,7 @@ impl Transport {
                     connection.opening.on_answer(u64::from_le_bytes(frame.fixed_body()?));
                     Ok(Next::GoOn)
                 }
-                FrameKind::Refuse => match handshake::decode_answer(frame)? {
-                    Err(refuse) if refuse.code == Code::WrongIdentity => {
-                        let is_proven = self.authenticates();
-                        inbound.push(match self.mark_by_receipt(peer.node_id, &refuse) {
-                            Some(mark) => Inbound::Marked { mark },
-                            None => Inbound::Doubted { by: peer, is_proven },
-                        });
-                        Ok(Next::Close(
-                            "it says that the directory of this node is rolled back".into(),
-                        ))
-                    }
-                    _ => Err(WireError::new("a refusal after the handshake")),
-                },
+                FrameKind::Refuse => self.refused_by_dialer(peer, frame, inbound),
                 FrameKind::Part => {
                     match connection.parts.add(&frame.body, self.options.frame_bytes_max)? {
                         Some(whole) => self.frame(slot, connection, &whole, inbound),
@@ -290,6 +278,26 @@ impl Transport {
         }
     }
 
+    /// Handles the refusal of a node that has dialed us, and has then read our welcome.
+    fn refused_by_dialer(
+        &self,
+        peer: PeerIdentity,
+        frame: &Frame,
+        inbound: &mut Vec<Inbound>,
+    ) -> Result<Next, WireError> {
+        let told_by = peer.node_id;
+        let (refuse, mark) = match handshake::decode_answer(frame)? {
+            Err(it) if it.code == Code::WrongIdentity => (it, Mark::RolledBack { told_by }),
+            Err(it) if it.code == Code::Removed => (it, Mark::Lost { told_by }),
+            _ => return Err(WireError::new("a refusal after the handshake")),
+        };
+        inbound.push(match self.mark_by_receipt(told_by, &refuse) {
+            Some(mark) => Inbound::Marked { mark },
+            None => Inbound::Doubted { by: peer, mark, is_proven: self.authenticates() },
+        });
+        Ok(Next::Close("it refuses the directory of this node".into()))
+    }
+
     /// If writing fails, the next read notices that the connection is lost.
     fn send_frame(&mut self, connection: &mut Connection, frame: Vec<u8>) {
         connection.outgoing.push_frame(frame);
@@ -301,7 +309,9 @@ impl Transport {
         let identity = hello.peer_info.identity;
         let own = self.peer_info();
         let proof = self.check_proof(connection, identity.node_id);
-        let answer = proof.and_then(|()| hello.answer(&own));
+        let answer = proof
+            .and_then(|()| self.check_recoveries(&hello.peer_info))
+            .and_then(|()| hello.answer(&own));
         let known = self.rollback.positions_of(identity.node_id);
         if answer.is_ok()
             && connection.known_when_asked.is_none()
@@ -323,6 +333,7 @@ impl Transport {
                 if refuse.code != Code::Busy {
                     self.refused(connection.remote, &refuse.sentence);
                 }
+                let refuse = Refuse { by: own.identity.incarnation, ..refuse };
                 self.send_frame(connection, refuse.encode());
                 return Next::Close("refused".into());
             }
@@ -444,7 +455,12 @@ impl Transport {
         expected: PeerIdentity,
     ) -> Result<(), Refuse> {
         self.check_proof(connection, welcome.peer_info.identity.node_id)?;
+        self.check_recoveries(&welcome.peer_info)?;
         welcome.check(&self.peer_info(), expected)
+    }
+
+    fn check_recoveries(&self, peer: &PeerInfo) -> Result<(), Refuse> {
+        recovered::check(&self.options.recoveries, self.options.identity.node_id, peer)
     }
 
     /// Handles the answer to a hello that was sent for another thread.
@@ -487,6 +503,9 @@ impl Transport {
                     is_proven: self.check_proof(connection, node_id).is_ok(),
                 };
                 let mark = refuser.verdict(&refuse).or(self.mark_by_receipt(node_id, &refuse));
+                let by = PeerIdentity { node_id, incarnation: refuse.by };
+                let is_lost = self.options.recoveries.lost.contains(&by);
+                let mark = mark.filter(|mark| !is_lost || matches!(mark, Mark::Lost { .. }));
                 inbound.extend(mark.map(|mark| Inbound::Marked { mark }));
                 let is_news = refuse.code != Code::Busy;
                 self.record_last_seen(connection, node_id, refuse.incarnation);
@@ -508,15 +527,15 @@ impl Transport {
             }
             _ => Ok(()),
         });
-        let checked = checked.and_then(|()| {
-            // Send the refusal here, because the peer may never dial us: an old copy lacks newer
-            // members and addresses.
-            self.rollback
-                .check(&welcome.peer_info, connection.known_when_asked.as_ref())
-                .inspect_err(|refuse| self.send_frame(connection, refuse.encode()))
-        });
+        let when_asked = connection.known_when_asked.as_ref();
+        let checked = checked.and_then(|()| self.rollback.check(&welcome.peer_info, when_asked));
         self.record_last_seen(connection, node_id, actual.incarnation);
         if let Err(refuse) = checked {
+            // Send a refusal that marks, because the peer may never dial us: an old directory
+            // lacks newer members and addresses.
+            if matches!(refuse.code, Code::WrongIdentity | Code::Removed) {
+                self.send_frame(connection, refuse.encode());
+            }
             self.refused(remote, &refuse.sentence);
             let why = format!("it was refused: {}", refuse.sentence);
             return Ok(Next::Close(Failure::refusal(why)));

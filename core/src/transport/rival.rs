@@ -89,6 +89,7 @@ mod tests {
             openings: vec![Opening { number, position: 0 }],
             position: 0,
             receipt: None,
+            plans: Vec::new(),
             feature_level: FEATURE_LEVEL,
             advertised_address: "new:1".to_string(),
             frame_bytes_max: 0,

@@ -208,6 +208,7 @@ mod tests {
             openings: openings.iter().map(opening).collect(),
             position: Lsn::MAX,
             receipt: None,
+            plans: Vec::new(),
             feature_level: FEATURE_LEVEL,
             advertised_address: String::new(),
             frame_bytes_max: 0,

@@ -3,6 +3,7 @@
 mod addresses;
 mod hostile;
 mod order;
+mod recovered;
 mod refusals;
 mod reverted;
 mod secure;

@@ -5,6 +5,9 @@
 //! an authenticated member at an address that its groups list. With TLS, a member that has dialed
 //! this node counts too: see [`super::Inbound::Doubted`]. Any node counts if it presents a valid
 //! receipt, which only members get: see `rollback.rs`.
+//!
+//! A recovery may have continued from an older copy on purpose. So what a lost directory remembers
+//! of this one does not count. If two directories have each lost the other, both stop.
 
 use crate::deliberate::{is_on, Bug};
 use crate::directory::Mark;
@@ -36,6 +39,7 @@ impl Refuser {
                 Some(Mark::RolledBack { told_by })
             }
             Code::DirectoryInUse => Some(Mark::Copied { told_by }),
+            Code::Removed => Some(Mark::Lost { told_by }),
             _ => None,
         }
     }

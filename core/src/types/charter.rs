@@ -1,13 +1,10 @@
 //! What the catalog has decided about a group when it created it.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::types::ids::{Index, NodeId, Term, Uuid};
+use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
-use crate::types::status::{Member, MemberRole};
 
 /// Tells the groups apart that have had one id. A later one has a higher generation. 0 for a group
 /// that no catalog has created.
@@ -22,28 +19,19 @@ const UUID_VERSION: u8 = 7;
 
 /// Takes the place of the initial members' exchange: all founders get the same charter, and so
 /// begin with the same log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charter {
+    /// The id of the catalog's own group.
+    pub catalog: GroupId,
     pub generation: Generation,
     /// Sorted by node id. Only these data directories found the group.
     pub founders: Vec<Site>,
     /// The version of the state machine from the first entry on.
     pub machine_version: u64,
-}
-
-/// What the catalog tells a node when it starts a replica there.
-pub struct Mandate {
-    pub charter: Arc<Charter>,
-    pub formations: Formations,
-}
-
-/// The formations of a group whose replicas may exchange messages.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Formations {
-    /// The only one that serves: the founders', or the one that was last adopted.
-    pub current: Uuid,
-    /// The one whose adoption has been announced, or nil. It has to show that it could serve.
-    pub challenger: Uuid,
+    /// The `data` with which the group was created.
+    pub data: Bytes,
+    /// The name of the backup, in the catalog's archive, with which it begins. Empty for none.
+    pub backup: String,
 }
 
 /// Which of the groups with one id a replica belongs to, and to which of its formations.
@@ -51,18 +39,6 @@ pub struct Formations {
 pub struct Lineage {
     pub generation: Generation,
     pub formation: Uuid,
-    /// How many members vote, without those that are losing their votes: every quorum includes a
-    /// majority of these. 0 if the replica has no vote.
-    pub voters: usize,
-}
-
-impl Lineage {
-    pub fn new(generation: Generation, formation: Uuid, raft_id: u64, members: &[Member]) -> Self {
-        let votes =
-            members.iter().any(|it| it.raft_id == raft_id && it.role != MemberRole::Learner);
-        let voters = members.iter().filter(|it| votes && it.role == MemberRole::Voter).count();
-        Lineage { generation, formation, voters }
-    }
 }
 
 /// A replica that the catalog has told its node to delete.
@@ -70,23 +46,8 @@ impl Lineage {
 pub struct Evicted {
     pub generation: Generation,
     pub data: Bytes,
-    /// It was made by a move or an adoption, whatever has become of the group since.
-    pub is_move: bool,
-    /// The recovered formations that the catalog had adopted by then.
-    pub adopted: Vec<[u8; 16]>,
-    /// A replica that has a later membership than this has joined since, and is not meant.
-    pub removed_by: Position,
-}
-
-/// A position in the log of a group. Since a recovery raises the term, they are ordered across it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Position {
-    pub term: Term,
-    pub index: Index,
-}
-
-impl Position {
-    pub const MAX: Position = Position { term: Term::MAX, index: Index::MAX };
+    /// The group is deleted, and has not only left this node.
+    pub is_deleted: bool,
 }
 
 /// The state of an evicted replica, until the program has deleted it.

@@ -86,6 +86,9 @@ pub enum Code {
     /// This replica was removed from the group. If its node is added again, the replica resumes
     /// automatically.
     Removed = 307,
+    /// The group would begin empty, although the catalog's archive has backups of its id. An
+    /// operator must restore it, or start it empty.
+    BackupsExist = 308,
 
     // 4xx: the disk.
     /// A file could not be read or written.
@@ -399,6 +402,7 @@ impl Code {
         Code::UnknownMember,
         Code::InitialMembersConflict,
         Code::Removed,
+        Code::BackupsExist,
         Code::Io,
         Code::NoSpace,
         Code::Corrupted,
@@ -491,6 +495,7 @@ impl Code {
             | Code::PermissionDenied
             | Code::StorageFailed
             | Code::AddressInUse
+            | Code::BackupsExist
             | Code::HandshakeRefused => ErrorKind::Operational,
             Code::Panicked | Code::Internal => ErrorKind::Internal,
         }

@@ -13,6 +13,20 @@ use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 use crate::types::report::{LeaderReport, MemberReport};
 
+/// The longest name of a backup, in bytes.
+pub const BACKUP_NAME_BYTES_MAX: usize = 512;
+
+/// How an operator wants a group to begin. The greater of two is in force.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message, Serialize, Deserialize)]
+pub struct Choice {
+    /// One more than that of the choice before it. 0 means that there is none.
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    /// The name of a backup. If it is empty, so is the group.
+    #[prost(string, tag = "2")]
+    pub backup: String,
+}
+
 /// The node at the other end of a connection, as identified by the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PeerIdentity {
@@ -128,7 +142,8 @@ pub enum PeerMessage {
         sequence: u64,
         code: Code,
     },
-    /// A member whose state machine lost its state requests a snapshot at `index` or later.
+    /// A member whose state machine lost its state requests a snapshot at `index` or later. With 0,
+    /// it has no log either, and answers a heartbeat.
     StateWanted {
         index: Index,
     },
@@ -148,9 +163,10 @@ pub enum PeerMessage {
         machine_version: u64,
     },
     /// An initial member sends another one its incarnation, and the incarnations that it has stored
-    /// durably (see `members/formation.rs`).
+    /// durably: none until it knows how the group begins (see `members/formation.rs`).
     Formation {
         members: Uuid,
+        choice: Choice,
         incarnation: Uuid,
         stored: Vec<(RaftId, Uuid)>,
         answer_wanted: bool,
@@ -179,12 +195,8 @@ pub enum Refusal {
     InitialMembersConflict,
     /// The group has formed without the receiver's data directory.
     FormedWithout,
-    /// The group was recovered without the receiver.
-    RecoveredWithout,
     /// The sender has forgotten the group.
     Forgotten,
-    /// Two formations of the group have a leader.
-    SplitBrain,
     /// Some replica has another history of the group.
     Divergence,
 }

@@ -135,9 +135,9 @@ table! {
         #[severity(Unready)] FormationRefused = 307,
         /// The group already exists, without this data directory.
         #[severity(Unready)] NotJoined = 308,
-        /// This node is copying the backup that `restore_from` names.
+        /// This node reads the archive, to find or copy the state with which the group begins.
         #[severity(Unready)] Fetching = 309,
-        /// The backup that `restore_from` names cannot be used.
+        /// The group cannot begin, because its archive or its backup cannot be used.
         #[severity(Unready)] BackupUnavailable = 310,
         /// This node waits to be added to the group by its leader.
         #[severity(Unready)] NotAdded = 311,
@@ -147,6 +147,8 @@ table! {
         #[severity(Unready)] SecondGroup = 313,
         /// Another formation of the group has replaced this replica, which keeps its data.
         #[severity(Unready)] Superseded = 314,
+        /// The group has backups, so it does not begin empty by itself.
+        #[severity(Unready)] AwaitsRestore = 315,
 
         // 4xx: the other members.
         /// The group has no leader that this node knows.
@@ -185,8 +187,8 @@ table! {
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.
         #[severity(Unready)] CatalogStarting = 601,
-        /// The replica was recovered, and does not serve until the catalog has adopted it.
-        #[severity(Unready)] Unadopted = 602,
+        /// The catalog lists groups of which no replica has survived.
+        #[severity(Warning)] GroupsLost = 602,
         /// The catalog has given this node the group, but the program has started that id itself.
         #[severity(Unready)] IdInUse = 603,
         /// This node holds a replica that the catalog has not given it, and has stopped it.

@@ -158,8 +158,8 @@ pub struct GroupStatus {
     /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
     /// since the member became the leader. Only the leader knows it; on other members it is 0.
     pub backup_age_ms: u64,
-    /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
-    /// knows it.
+    /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows
+    /// it.
     pub backup_failure: Option<Error>,
     /// Whether this formation began with a restore or a recovery. An earlier formation may then
     /// have acknowledged entries that this one lacks. False until the replica knows its members.
@@ -233,6 +233,9 @@ pub struct Member {
     /// The member's problem, as a human-readable phrase that follows its name: "is behind".
     /// Empty if there is none. Only the leader knows it; on other members it is empty.
     pub problem: String,
+    /// It is a learner that was a voter until the group was recovered. It gets its vote back once
+    /// it has the state, and so does its node if that returns with an empty data directory.
+    pub awaits_vote: bool,
 }
 
 /// Whether a member votes.

@@ -34,7 +34,7 @@ pub trait Storage: Send + Sync + 'static {
     fn remove(&self, name: &str) -> Result<()>;
 
     /// All names that begin with `prefix`, which ends with a `/`. Fetch every page, and fail rather
-    /// than return a part: the library deletes blocks that no listed manifest uses.
+    /// than return a part: the library acts on what is missing from it.
     fn list(&self, prefix: &str) -> Result<Vec<String>>;
 
     /// Makes all earlier puts and removals durable. Omit it if they are already durable when `put`

@@ -24,6 +24,8 @@ use crate::types::problem::ProblemKind;
 pub const HANDSHAKE_BYTES_MAX: usize = 4096;
 /// The longest cluster name in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 128;
+/// How many recovery plans a handshake names.
+pub const PLANS_MAX: usize = 32;
 /// Maximum length of a refusal's reason, in bytes.
 const SENTENCE_BYTES_MAX: usize = 1000;
 
@@ -53,6 +55,8 @@ pub struct PeerInfo {
     /// Attests the current durable position of its data directory. Sent only in a welcome to a
     /// member.
     pub receipt: Option<Receipt>,
+    /// The last [`PLANS_MAX`] recovery plans that its data directory has applied.
+    pub plans: Vec<Uuid>,
     /// The highest feature level that it supports: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
     /// The address at which other nodes reach this one. A node that does not have it listed sends
@@ -94,6 +98,8 @@ pub struct Refuse {
     pub sentence: String,
     /// The refusing node's incarnation if the peer expected an earlier one; otherwise nil.
     pub incarnation: Uuid,
+    /// The refusing node's incarnation, in an answer to a hello; otherwise nil.
+    pub by: Uuid,
     /// The peer's latest receipt, if the peer is refused as rolled back.
     pub receipt: Option<Receipt>,
 }
@@ -221,14 +227,15 @@ impl Welcome {
 
 impl Refuse {
     pub fn new(code: Code, sentence: String) -> Refuse {
-        Refuse { code, sentence, incarnation: Uuid::NIL, receipt: None }
+        Refuse { code, sentence, incarnation: Uuid::NIL, by: Uuid::NIL, receipt: None }
     }
 
     pub fn encode(&self) -> Vec<u8> {
         let sentence = sentence(&self.sentence, SENTENCE_BYTES_MAX);
         let incarnation = uuid_bytes(self.incarnation);
         let receipt = receipt_bytes(self.receipt);
-        let body = WireRefuse { code: self.code.number(), sentence, incarnation, receipt };
+        let by = uuid_bytes(self.by);
+        let body = WireRefuse { code: self.code.number(), sentence, incarnation, receipt, by };
         frame::encode(FrameKind::Refuse, &body.encode_to_vec())
     }
 
@@ -238,6 +245,7 @@ impl Refuse {
             code: Code::from_number(refuse.code).unwrap_or(Code::HandshakeRefused),
             sentence: sentence(&refuse.sentence, SENTENCE_BYTES_MAX),
             incarnation: optional_uuid(&refuse.incarnation)?,
+            by: optional_uuid(&refuse.by)?,
             receipt: Receipt::from_slice(&refuse.receipt),
         })
     }
@@ -344,6 +352,7 @@ fn peer_info(wire: Option<WirePeerInfo>) -> Result<PeerInfo, WireError> {
         openings: openings(wire.openings)?,
         position: wire.position,
         receipt: Receipt::from_slice(&wire.receipt),
+        plans: wire.plans.chunks(16).map(optional_uuid).collect::<Result<_, _>>()?,
         feature_level: wire.feature_level,
         advertised_address: wire.advertised_address,
         frame_bytes_max: wire.frame_bytes_max as usize,
@@ -361,7 +370,7 @@ fn optional_uuid(bytes: &[u8]) -> Result<Uuid, WireError> {
     if bytes.is_empty() {
         return Ok(Uuid::NIL);
     }
-    Uuid::from_slice(bytes).ok_or(WireError::new("an incarnation that is not 16 bytes long"))
+    Uuid::from_slice(bytes).ok_or(WireError::new("an id that is not 16 bytes long"))
 }
 
 fn receipt_bytes(receipt: Option<Receipt>) -> Bytes {
@@ -396,6 +405,9 @@ struct WirePeerInfo {
     receipt: Bytes,
     #[prost(uint64, tag = "9")]
     position: u64,
+    /// 16 bytes for each plan.
+    #[prost(bytes = "bytes", tag = "10")]
+    plans: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -434,6 +446,8 @@ struct WireRefuse {
     incarnation: Bytes,
     #[prost(bytes = "bytes", tag = "4")]
     receipt: Bytes,
+    #[prost(bytes = "bytes", tag = "5")]
+    by: Bytes,
 }
 
 impl From<&PeerInfo> for WirePeerInfo {
@@ -452,6 +466,7 @@ impl From<&PeerInfo> for WirePeerInfo {
             frame_bytes_max: peer_info.frame_bytes_max.min(u32::MAX as usize) as u32,
             receipt: receipt_bytes(peer_info.receipt),
             position: peer_info.position,
+            plans: peer_info.plans.iter().flat_map(|plan| plan.0).collect(),
         }
     }
 }
@@ -469,6 +484,7 @@ mod tests {
             openings: vec![Opening { number: 7, position: 1000 }],
             position: 0,
             receipt: None,
+            plans: Vec::new(),
             feature_level: FEATURE_LEVEL,
             advertised_address: "127.0.0.1:7001".to_string(),
             frame_bytes_max: 1 << 20,

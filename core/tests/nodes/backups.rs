@@ -10,6 +10,7 @@ use crate::support::{
     leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
     start, status, Behaviour, Folder, Hook, Member, Messages, TIMEOUT,
 };
+use libraft::backup::Archive;
 use libraft::disk::FileSystem;
 use libraft::machine::MachineKind;
 use libraft::snapshot::DirectoryStorage;
@@ -25,6 +26,18 @@ pub fn back_up(group: &Group, archive: &Arc<dyn Storage>) -> Result<Backup, Erro
     let done = move |result| drop(sender.send(result));
     group.backup(archive.clone()).on_complete(done)?;
     receiver.recv_timeout(TIMEOUT).expect("every backup ends")
+}
+
+/// The newest backup of group 1, if all of it can be read.
+pub fn verified(archive: &Arc<dyn Storage>) -> Result<Backup, Error> {
+    let archive = Archive::new(&**archive);
+    let newest = archive.newest(1, None)?.ok_or(Error::rejected(Code::NotFound, "none"))?;
+    archive.verify_backup(&newest.name).map(|()| newest)
+}
+
+/// Whether an object of an archive is a block.
+pub fn is_block(name: &str) -> bool {
+    name.rsplit('/').next().is_some_and(|file| file.len() == 64)
 }
 
 #[test]
@@ -53,13 +66,10 @@ fn a_follower_is_backed_up_while_the_group_writes_and_again_only_what_is_new() {
         let unchanged = back_up(follower, &archive).unwrap();
         assert_eq!(unchanged, Backup { written_bytes: 0, ..second.clone() });
 
-        assert_eq!(backup::find(&*archive, 1, 0, true).unwrap().as_ref(), Some(&second));
-        let older = backup::find(&*archive, 1, second.index, true).unwrap();
-        assert_eq!(older.as_ref(), Some(&first));
-        assert_eq!(backup::find(&*archive, 1, first.index, true).unwrap(), None);
-        assert_eq!(backup::find(&*archive, 2, 0, true).unwrap(), None, "of another group");
-        backup::remove(&*archive, 1, second.index).unwrap();
-        assert_eq!(backup::find(&*archive, 1, 0, true).unwrap(), Some(first));
+        assert_eq!(verified(&archive).unwrap(), second);
+        assert_eq!((&*second.cluster, second.voters), ("tests", 3));
+        let listed = Archive::new(&*archive).backups_of(1).unwrap();
+        assert_eq!(Vec::from_iter(listed.into_iter().flatten()), [first, second]);
     }
 }
 
@@ -82,14 +92,14 @@ fn an_on_disk_machine_is_streamed_into_the_archive_without_a_copy_on_its_node() 
     propose(&group, "one more").unwrap();
     let second = back_up(&group, &archive).unwrap();
     assert!(second.written_bytes < 17 << 20 && second.bytes > first.bytes, "{second:?}");
-    assert_eq!(backup::find(&*archive, 1, 0, true).unwrap().as_ref(), Some(&second));
+    assert_eq!(verified(&archive).unwrap(), second);
 
     assert_eq!(back_up(&group, &archive).unwrap().index, second.index);
     assert_eq!(seen.lock().unwrap().streams, 2, "an unchanged state is not read");
 }
 
 #[test]
-fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
+fn a_damaged_or_missing_block_is_found_and_the_next_backup_begins_a_new_chain() {
     let folder = Folder::new();
     let members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
     let group = &members[0].group;
@@ -97,14 +107,13 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
         propose(group, &large(seed)).unwrap();
     }
     let archive = open_archive(&folder.node(9));
-    back_up(group, &archive).unwrap();
-    let blocks = std::fs::read_dir(folder.node(9).join("backup-blocks")).unwrap();
-    let block = blocks.map(|entry| entry.unwrap().path()).min().unwrap();
+    let damaged = back_up(group, &archive).unwrap();
+    let block = archive.list("backups/").unwrap().into_iter().find(|name| is_block(name));
+    let block = folder.node(9).join(block.unwrap());
     let mut content = std::fs::read(&block).unwrap();
     content[1000] ^= 1;
     std::fs::write(&block, content).unwrap();
-    backup::find(&*archive, 1, 0, false).expect("only `verify` reads the blocks");
-    let error = backup::find(&*archive, 1, 0, true).unwrap_err();
+    let error = verified(&archive).unwrap_err();
     assert_eq!(error.code, Code::Corrupted);
     assert!(
         error.message.replace('\\', "/").contains(&block.to_str().unwrap().replace('\\', "/")),
@@ -116,13 +125,13 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
     let restored = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     let error = restored.wait_ready(TIMEOUT).wait().unwrap_err();
-    assert!(error.message.contains("choose another backup with `restore_index`"), "{error}");
+    assert!(error.message.contains("cannot begin with the backup"), "{error}");
 
     std::fs::remove_file(&block).unwrap();
-    let error = backup::find(&*archive, 1, 0, true).unwrap_err();
-    assert!(error.message.contains("is missing: back up the group again"), "{error}");
+    let error = verified(&archive).unwrap_err();
+    assert!(error.message.contains("is missing"), "{error}");
     back_up(group, &archive).unwrap();
-    backup::find(&*archive, 1, 0, true).unwrap();
+    assert_ne!(verified(&archive).unwrap().chain, damaged.chain);
 }
 
 /// The group options for a new cluster that is restored from a backup.
@@ -323,8 +332,8 @@ fn a_restore_outlasts_a_failed_read_of_each_block() {
     let failed = Arc::new(Mutex::new(std::collections::BTreeSet::new()));
     let of_hook = failed.clone();
     let flaky = hooked(&archive, move |method, name| {
-        let is_block = method == "get" && name.contains("blocks/");
-        match is_block && of_hook.lock().unwrap().insert(name.to_string()) {
+        let is_read = method == "get" && is_block(name);
+        match is_read && of_hook.lock().unwrap().insert(name.to_string()) {
             true => Err(Error::rejected(Code::Io, "503 Service Unavailable")),
             false => Ok(()),
         }
@@ -398,47 +407,12 @@ fn interrupted(
 ) -> Arc<dyn Storage> {
     hooked(archive, move |method, name| {
         let is_due = match before {
-            Step::Block => method == "put" && name.starts_with("backup-blocks/"),
+            Step::Block => method == "put" && is_block(name),
             Step::List => method == "list",
         };
         is_due.then(&hook);
         Ok(())
     })
-}
-
-#[test]
-fn a_prune_frees_what_no_backup_needs_but_never_beside_a_backup() {
-    let folder = Folder::new();
-    let members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
-    let group = &members[0].group;
-    for seed in 0..10 {
-        propose(group, &large(seed)).unwrap();
-    }
-    let archive = open_archive(&folder.node(9));
-    let pruned = {
-        let archive = archive.clone();
-        move || backup::prune(&*archive, &mut |_, _| ())
-    };
-    let (sender, beside) = mpsc::channel();
-    let prune = pruned.clone();
-    let hook = Box::new(move || sender.send(prune()).unwrap());
-    let interrupted = interrupted(&archive, Step::Block, hook);
-    let first = back_up(group, &interrupted).unwrap();
-    assert_eq!(beside.recv().unwrap().unwrap_err().code, Code::Busy);
-    assert_eq!(pruned().unwrap(), 0, "the backup needs all of them");
-
-    propose(group, "one more").unwrap();
-    let second = back_up(group, &archive).unwrap();
-    backup::remove(&*archive, 1, first.index).unwrap();
-    let mut beside = Vec::new();
-    let removed = backup::prune(&*archive, &mut |_, _| {
-        propose(group, "and one more").unwrap();
-        beside.push(back_up(group, &archive).unwrap_err().code);
-    });
-    assert!(removed.unwrap() > 0, "the last block of the first backup is in no other");
-    assert_eq!(beside[0], Code::Busy);
-    assert!(backup::verify(&*archive, &mut |_, _| ()).unwrap().is_empty());
-    assert_eq!(backup::find(&*archive, 1, 0, true).unwrap(), Some(second));
 }
 
 #[test]
@@ -459,7 +433,7 @@ fn two_backups_at_once_both_last() {
     let interrupted = interrupted(&archive, Step::Block, hook);
     let first = back_up(&group, &interrupted).unwrap();
     assert_eq!(second.recv().unwrap().unwrap().index, first.index);
-    let found = backup::find(&*archive, 1, 0, true).unwrap().expect("both were reported as made");
+    let found = verified(&archive).expect("both were reported as made");
     assert_eq!(found.index, first.index);
 }
 
@@ -489,7 +463,7 @@ fn after_all_disks_were_set_back_the_new_history_is_backed_up_and_restored() {
     propose_many(&back.group, "new", 20);
     let new = back_up(&back.group, &archive).unwrap();
     assert!(new.index >= lost.index && new.written_bytes > 0, "{new:?} follows {lost:?}");
-    assert_eq!(backup::find(&*archive, 1, 0, true).unwrap(), Some(new));
+    assert_eq!(verified(&archive).unwrap(), new);
 }
 
 #[test]
@@ -504,7 +478,7 @@ fn a_backup_that_finds_the_nodes_own_snapshot_damaged_has_the_next_one_begin_wit
     let archive = open_archive(&folder.node(9));
     assert_eq!(back_up(group, &archive).unwrap_err().code, Code::Corrupted);
     eventually("a backup", || back_up(group, &archive).ok());
-    assert!(backup::find(&*archive, 1, 0, true).unwrap().is_some());
+    verified(&archive).unwrap();
 }
 
 #[test]
@@ -569,9 +543,7 @@ fn recover_node_3(folder: &Folder) {
     propose(&members[2].group, "old").unwrap();
     same_texts(&members[1].probe, &members[2].probe);
     members.iter().rev().for_each(|member| member.node.close().wait().unwrap());
-    let mut stopped = libraft::stopped::StoppedNode::open(&node_options(folder, 3)).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.close().unwrap();
+    crate::support::recover(&node_options(folder, 3), &[1, 2]);
 }
 
 /// The contents of a new group that is restored from the newest backup.
@@ -601,7 +573,7 @@ fn a_state_that_is_known_to_be_wrong_does_not_become_the_backup() {
     back_up(&members[leads].group, &archive).unwrap();
     // An earlier backup at this index may come from the wrong member.
     back_up(&members[leads].group, &archive).unwrap();
-    assert_eq!(archive.list("backups/").unwrap().len(), 2);
+    assert_eq!(backup::list(&*archive).unwrap().len(), 2);
     assert_eq!(newest_texts(&archive), ["a", "b"]);
 }
 
@@ -664,7 +636,8 @@ fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_ot
     back_up(&successor[0].group, &archive).unwrap();
 
     folder.expect_elections();
-    let members = cluster(&folder, 2, |_| Behaviour::default());
+    let options = |options| GroupOptions { proposal_timeout_ms: 3000, ..options };
+    let members = cluster_with(&folder, 2, |_| Behaviour::default(), options);
     let (group, second) = (members[0].group.clone(), members[1].node.clone());
     let hook = Box::new(move || {
         let (done, closed) = mpsc::channel();
@@ -673,43 +646,26 @@ fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_ot
         eventually("no leader", || status(&group).leader.is_none().then_some(()));
     });
     let slow = interrupted(&archive, Step::List, hook);
-    assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
+    assert!(back_up(&members[0].group, &slow).unwrap_err().retriable());
     assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
 }
 
 #[test]
-fn a_backup_that_another_formation_overtakes_is_refused() {
+fn a_formation_that_was_replaced_is_refused_until_the_operator_keeps_it() {
     let (folder, other_folder) = (Folder::new(), Folder::new());
     let archive = open_archive(&folder.node(9));
-    let successor = cluster(&other_folder, 1, |_| Behaviour::default());
-    propose(&successor[0].group, "acknowledged and backed up").unwrap();
-    let members = cluster(&folder, 1, |_| Behaviour::default());
-    propose_many(&members[0].group, "old", 20);
-    let (group, shared) = (successor[0].group.clone(), archive.clone());
-    let hook = Box::new(move || _ = back_up(&group, &shared).unwrap());
-    let slow = interrupted(&archive, Step::Block, hook);
-    assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
-    assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
-}
-
-#[test]
-fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
-    let folder = Folder::new();
-    recover_node_3(&folder);
-    folder.expect_elections();
-    let others = [again(&folder, 1), again(&folder, 2)];
-    others[0].group.wait_ready(TIMEOUT).wait().unwrap();
-    eventually("a write", || propose(&others[0].group, "given up").ok());
-    let kept = again(&folder, 3);
-    kept.group.wait_ready(TIMEOUT).wait().unwrap();
-    propose(&kept.group, "kept").unwrap();
-    let archive = open_archive(&folder.node(9));
-    back_up(&kept.group, &archive).unwrap();
-    eventually("a backup", || back_up(&others[0].group, &archive).ok());
-    others.iter().for_each(|member| drop(member.node.close().wait()));
-    back_up(&kept.group, &archive).unwrap();
-    kept.node.close().wait().unwrap();
-    assert_eq!(newest_texts(&archive), ["old", "kept"]);
+    let [old, new] = [(&folder, "old"), (&other_folder, "new")].map(|(folder, text)| {
+        let member = cluster(folder, 1, |_| Behaviour::default()).remove(0);
+        propose(&member.group, text).and_then(|_| back_up(&member.group, &archive)).unwrap();
+        member
+    });
+    let refusal = back_up(&old.group, &archive).unwrap_err().message;
+    assert_eq!(newest_texts(&archive), ["new"]);
+    new.node.close().wait().unwrap();
+    let (_, folder) = refusal.split_once("`raftctl backups remove ").expect(&refusal);
+    Archive::new(&*archive).remove(folder.trim_end_matches('`')).unwrap();
+    back_up(&old.group, &archive).unwrap();
+    assert_eq!(newest_texts(&archive), ["old"]);
 }
 
 #[test]
@@ -739,7 +695,7 @@ fn a_backup_that_fails_at_its_end_leaves_the_overlapping_one() {
     let is_due = Mutex::new(false);
     let flaky = hooked(&interrupted(&archive, Step::Block, hook), move |method, name| {
         let mut is_due = is_due.lock().unwrap();
-        *is_due |= method == "put" && name.starts_with("backups/");
+        *is_due |= method == "put" && name.contains("/manifest-");
         match method == "list" && std::mem::take(&mut *is_due) {
             true => Err(Error::rejected(Code::Io, "503 Slow Down")),
             false => Ok(()),
@@ -747,49 +703,8 @@ fn a_backup_that_fails_at_its_end_leaves_the_overlapping_one() {
     });
     let first = back_up(&group, &flaky);
     let second = second.recv().unwrap().expect("the second backup succeeds");
-    let found = backup::find(&*archive, 1, 0, true).unwrap();
+    let found = verified(&archive).ok();
     assert!(found.is_some(), "the archive is empty after {second:?} and {first:?}");
-}
-
-#[test]
-fn a_backup_that_succeeds_is_the_newest_though_another_formation_overtook_it_twice() {
-    let (folder, other_folder) = (Folder::new(), Folder::new());
-    let archive = open_archive(&folder.node(9));
-    let old = cluster(&other_folder, 1, |_| Behaviour::default());
-    let members = cluster(&folder, 1, |_| Behaviour::default());
-    propose(&members[0].group, "kept").unwrap();
-    let (group, shared) = (old[0].group.clone(), archive.clone());
-    // A job that keeps only its latest backup.
-    let hook = Box::new(move || {
-        propose(&group, "given up").unwrap();
-        let first = back_up(&group, &shared).unwrap();
-        propose(&group, "given up").unwrap();
-        back_up(&group, &shared).unwrap();
-        backup::remove(&*shared, 1, first.index).unwrap();
-    });
-    let slow = interrupted(&archive, Step::Block, hook);
-    if back_up(&members[0].group, &slow).is_ok() {
-        assert_eq!(newest_texts(&archive), ["kept"]);
-    }
-}
-
-#[test]
-fn an_index_that_two_formations_have_is_removed_only_with_its_formation() {
-    let (folder, other_folder) = (Folder::new(), Folder::new());
-    let archive = open_archive(&folder.node(9));
-    let indexes = [(&other_folder, "given up"), (&folder, "kept")].map(|(folder, text)| {
-        let members = cluster(folder, 1, |_| Behaviour::default());
-        propose(&members[0].group, text).unwrap();
-        back_up(&members[0].group, &archive).unwrap().index
-    });
-    assert_eq!(indexes[0], indexes[1]);
-    let older = backup::list(&*archive).unwrap().remove(0).unwrap().formation;
-    let error = backup::remove(&*archive, 1, indexes[0]).unwrap_err();
-    assert!(error.message.contains(&format!("an older one is {older}")), "{error}");
-    assert_eq!(backup::list(&*archive).unwrap().len(), 2);
-    backup::remove_of_formation(&*archive, 1, older, indexes[0]).unwrap();
-    assert_eq!(backup::list(&*archive).unwrap().len(), 1);
-    assert_eq!(newest_texts(&archive), ["kept"]);
 }
 
 #[test]
@@ -804,16 +719,33 @@ fn links_to_folders_inside_an_archive_are_not_followed() {
     back_up(&members[0].group, &archive).unwrap();
 
     std::fs::create_dir(&other_path).unwrap();
-    symlink(path.join("backup-blocks"), other_path.join("backup-blocks")).unwrap();
-    let error = backup::prune(&*other, &mut |_, _| ()).unwrap_err();
-    assert!(error.message.contains("backup-blocks is a symbolic link"), "{error}");
+    symlink(path.join("backups"), other_path.join("backups")).unwrap();
+    let error = Archive::new(&*other).remove("1").unwrap_err();
+    assert!(error.message.contains("backups is a symbolic link"), "{error}");
     let error = back_up(&members[0].group, &other).unwrap_err();
-    assert!(error.message.contains("backup-blocks is a symbolic link"), "{error}");
+    assert!(error.message.contains("backups is a symbolic link"), "{error}");
 
     for name in ["backups/a", "backups/b"] {
         symlink(".", path.join(name)).unwrap();
     }
     let listed = backup::list(&*archive).unwrap();
-    assert_eq!(Vec::from_iter(listed.iter().map(Result::is_ok)), [true, false, false]);
+    assert_eq!(Vec::from_iter(listed.iter().map(Result::is_ok)), [false, false, true]);
     assert_eq!(newest_texts(&archive), ["kept"]);
+}
+
+#[test]
+fn a_backup_that_another_one_overtakes_begins_again() {
+    let folder = Folder::new();
+    let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
+    propose(&member.group, "a").unwrap();
+    let archive = open_archive(&folder.node(9));
+    let once = Mutex::new(Some((member.group.clone(), archive.clone())));
+    let hook = Box::new(move || {
+        if let Some((group, archive)) = once.lock().unwrap().take() {
+            propose(&group, "b").and_then(|_| back_up(&group, &archive)).unwrap();
+        }
+    });
+    let slow = back_up(&member.group, &interrupted(&archive, Step::Block, hook)).unwrap();
+    assert_eq!(verified(&archive).unwrap().name, slow.name);
+    assert_eq!(newest_texts(&archive), ["a", "b"]);
 }

@@ -17,6 +17,8 @@ use crate::support::{
     take_snapshot, Behaviour, Folder, Messages, Probe, TIMEOUT,
 };
 
+mod recovery;
+
 const CATALOG: GroupId = 1;
 const ROOM: GroupId = 7;
 const OTHER: GroupId = 1000;
@@ -165,7 +167,7 @@ impl Host {
     }
 
     fn wait_for_replay_of_room(&self) {
-        let line = "libraft_catalog_groups{catalog=\"1\"} 1";
+        let line = "libraft_catalog_groups{cluster=\"tests\",catalog=\"1\"} 1";
         eventually("the replay", || self.node.metrics().unwrap().contains(line).then_some(()));
     }
 
@@ -224,6 +226,23 @@ fn a_group_is_created_while_a_member_is_down_which_starts_it_when_it_returns() {
     assert_eq!(returned.catalog.list_groups().wait().unwrap(), [created]);
     let ids: Vec<GroupId> = returned.node.groups().unwrap().iter().map(Group::group_id).collect();
     assert_eq!(ids, [CATALOG, ROOM]);
+}
+
+#[test]
+fn options_for_backups_that_no_restore_could_use_are_refused() {
+    fn archive() -> Option<Arc<dyn libraft::Storage>> {
+        Some(crate::backups::open_archive(env!("CARGO_TARGET_TMPDIR").as_ref()))
+    }
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    *hosts[0].program.adjust_options.lock().unwrap() = Some(|it| it.backup_to = archive());
+    hosts[0].catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
+    hosts[0].wait_for_problem("with `backup_to`, but the catalog has none");
+
+    let node = Node::open(node_options(&folder, 4)).unwrap();
+    let options = GroupOptions { restore_from: archive(), ..group_options(&[]) };
+    let refusal = Catalog::start(&node, options, Factory(Arc::default())).unwrap_err();
+    assert!(refusal.message.contains("`raftctl restore --all`"), "{refusal}");
 }
 
 #[test]
@@ -581,106 +600,6 @@ fn an_id_does_not_start_until_its_state_is_deleted_even_after_a_restart() {
     assert_eq!(restarted.deletions(), 1);
 }
 
-/// Deletes the room, whose `delete` keeps failing on node 1. Then recovers the catalog on node 3,
-/// which was closed at `before_deletion`. Returns the nodes 1 and 3.
-fn lose_an_unfinished_deletion(
-    folder: &Folder,
-    before_deletion: impl FnOnce(&mut Vec<Host>),
-) -> [Host; 2] {
-    let mut hosts = hosts(folder, 3);
-    before_deletion(&mut hosts);
-    hosts[0].program.refuses_deletion.store(true, Ordering::SeqCst);
-    eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
-    hosts[0].catalog.delete_group(ROOM).on_complete(drop).unwrap();
-    hosts[0].wait_for_problem("the volume is read-only");
-    let hosts = recover_the_catalog(folder, hosts);
-    let refusal = hosts[0].node.start_group(room_by_hand(folder), recorder(Behaviour::default()).0);
-    assert_eq!(refusal.map(drop).unwrap_err().code, Code::Busy);
-    add_learner(folder, &hosts[1], 1);
-    hosts
-}
-
-/// Recovers it on node 3. Returns node 1, which has forgotten it, and node 3.
-fn recover_the_catalog(folder: &Folder, running: Vec<Host>) -> [Host; 2] {
-    running.into_iter().for_each(Host::close);
-    stopped::recover(&node_options(folder, 3), CATALOG).unwrap();
-    stopped::forget_group(&node_options(folder, 1), CATALOG, true).unwrap();
-    [1, 3].map(|node_id| Host::open(folder, node_id))
-}
-
-/// Returns the nodes 1 and 2. Node 3 is closed, and knows only that the room has left node 1.
-fn return_after_an_eviction(folder: &Folder) -> Vec<Host> {
-    let mut hosts = hosts(folder, 3);
-    create(&hosts[0], &[1]);
-    hosts[0].program.refuses_deletion.store(true, Ordering::SeqCst);
-    hosts[2].catalog.move_replica(ROOM, 1, 2).wait().unwrap();
-    hosts.pop().unwrap().close();
-    hosts[0].program.refuses_deletion.store(false, Ordering::SeqCst);
-    eventually("the move back", || hosts[0].catalog.move_replica(ROOM, 2, 1).wait().ok());
-    propose(&hosts[0].room(), "the only copy").unwrap();
-    hosts
-}
-
-#[test]
-fn a_recovered_catalog_keeps_a_later_replica_although_it_deletes_the_group_elsewhere() {
-    let folder = Folder::new();
-    let [host, survivor] = recover_the_catalog(&folder, return_after_an_eviction(&folder));
-    eventually("the deletion", || survivor.catalog.delete_group(ROOM).wait().ok());
-    add_learner(&folder, &survivor, 1);
-    host.wait_for_problem("a replica that the catalog has not given it");
-    assert_eq!(host.deletions(), 0);
-}
-
-#[test]
-fn a_recovered_catalog_keeps_a_replica_that_has_returned_since_its_eviction() {
-    let folder = Folder::new();
-    let hosts = return_after_an_eviction(&folder);
-    let [host, survivor] = recover_the_catalog(&folder, hosts);
-    add_learner(&folder, &survivor, 1);
-    host.wait_for_problem("a replica that the catalog has not given it");
-    eventually("the repair", || host.catalog.set_members(ROOM, [1]).wait().ok());
-    assert_eq!(host.texts(), ["the only copy"]);
-    assert_eq!(host.deletions(), 0);
-}
-
-#[test]
-fn a_node_is_unhealthy_if_the_catalog_reuses_the_id_of_a_group_that_it_has_lost() {
-    let folder = Folder::new();
-    let mut hosts = hosts(&folder, 3);
-    hosts.pop().unwrap().close();
-    eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
-    let lost = create(&hosts[0], &[1]);
-    let [host, survivor] = recover_the_catalog(&folder, hosts);
-    add_learner(&folder, &survivor, 1);
-    host.wait_for_problem(&format!("it is of generation {}", lost.generation));
-    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
-    let by_hand = host.node.start_group(options, recorder(Behaviour::default()).0).unwrap();
-    host.wait_healthy();
-
-    survivor.catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
-    host.wait_for_problem("another group has its id here");
-    // Follow the advice.
-    eventually("the deletion", || survivor.catalog.delete_group(ROOM).wait().ok());
-    host.wait_healthy();
-    propose(&by_hand, "kept").unwrap();
-    assert_eq!(host.deletions(), 0);
-}
-
-#[test]
-fn health_says_so_if_the_program_has_started_the_own_replica_of_the_catalog() {
-    let folder = Folder::new();
-    let [host, survivor] = recover_the_catalog(&folder, return_after_an_eviction(&folder));
-    add_learner(&folder, &survivor, 1);
-    host.wait_for_problem("a replica that the catalog has not given it");
-    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
-    host.node.start_group(options, recorder(Behaviour::default()).0).unwrap();
-    host.catalog.set_members(ROOM, [1]).on_complete(drop).unwrap();
-    host.wait_for_problem("runs the catalog's own replica");
-
-    host.close();
-    assert_eq!(Host::open(&folder, 1).texts(), ["the only copy"]);
-}
-
 #[test]
 fn a_founder_that_has_joined_through_start_group_does_not_found_the_group_after_forgetting_it() {
     let folder = Folder::new();
@@ -760,40 +679,6 @@ fn a_stopped_replica_that_the_program_starts_again_itself_fails_the_health() {
     hosts[0].wait_for_problem("#id_in_use");
 }
 
-fn room_by_hand(folder: &Folder) -> GroupOptions {
-    GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
-}
-
-#[test]
-fn an_unfinished_deletion_is_repeated_although_the_catalog_has_lost_it() {
-    for has_started in [true, false] {
-        let folder = Folder::new();
-        let [host, _survivor] = lose_an_unfinished_deletion(&folder, |hosts| {
-            hosts[0].program.refuses_start.store(!has_started, Ordering::SeqCst);
-            let spec = GroupSpec::new(ROOM, 1..=3).with_data("a to m");
-            hosts[2].catalog.create_group(spec).wait().unwrap();
-            has_started.then(|| hosts[0].texts());
-            hosts.pop().unwrap().close();
-        });
-        host.room();
-        let deleted = host.program.deleted.lock().unwrap();
-        assert_eq!(deleted.iter().map(|it| &it.data[..]).collect::<Vec<_>>(), [b"a to m"]);
-    }
-}
-
-#[test]
-fn an_unfinished_deletion_is_repeated_although_the_catalog_has_lost_the_whole_group() {
-    let folder = Folder::new();
-    let [host, _survivor] = lose_an_unfinished_deletion(&folder, |hosts| {
-        hosts.pop().unwrap().close();
-        eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
-        create(&hosts[0], &[1]);
-    });
-    create(&host, &[1]);
-    assert_eq!(host.deletions(), 1);
-    host.wait_healthy();
-}
-
 #[test]
 fn a_deletion_is_not_repeated_because_its_report_has_failed() {
     let folder = Folder::new();
@@ -822,7 +707,7 @@ fn a_deletion_that_fails_asynchronously_bars_the_id_even_if_its_node_is_emptied(
     let problems = || hosts[2].node.health().unwrap().messages().into_iter();
     eventually("the next attempt", || problems().find(|it| it.contains("restart the process")));
     assert_eq!(hosts[2].deletions(), 0);
-    let line = "libraft_catalog_barred_groups{catalog=\"1\"} 1";
+    let line = "libraft_catalog_barred_groups{cluster=\"tests\",catalog=\"1\"} 1";
     let reports = hosts.iter().map(|host| host.node.metrics().unwrap().contains(line));
     assert!(reports.eq([false, false, true]));
     hosts[2].catalog.create_group(GroupSpec::new(OTHER, [3])).wait().unwrap();

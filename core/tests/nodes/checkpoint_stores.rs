@@ -221,7 +221,7 @@ fn assert_refused(options: &NodeOptions, words: &str) {
     let errors = [
         stopped::inspect(options).unwrap_err(),
         Node::open(options.clone()).unwrap_err(),
-        stopped::recover(options, 1).unwrap_err(),
+        stopped::inventory(options).unwrap_err(),
         stopped::forget_group(options, 1, true).unwrap_err(),
     ];
     for error in errors {
@@ -655,8 +655,8 @@ fn a_group_is_inspected_recovered_and_forgotten_through_the_library() {
     assert_eq!(damage.code, Code::Corrupted, "{damage}");
 
     let mistaken = NodeOptions { node_id: 2, ..one.clone() };
-    assert_eq!(stopped::recover(&mistaken, 1).unwrap_err().code, Code::WrongIdentity);
-    stopped::recover(&one, 1).unwrap();
+    assert_eq!(stopped::inventory(&mistaken).unwrap_err().code, Code::WrongIdentity);
+    crate::support::recover(&one, &[2, 3]);
     let member = restart(&folder, 1, &stores[0]);
     member.group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&member.group, "alone").unwrap();

@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
-    cluster, eventually, form_alone, group_options, keeping_nothing, leader, members_of,
-    node_options, propose, propose_many, recorder, reopen, same_texts, start, status,
-    take_snapshot, transfer, Behaviour, Folder, Member, Messages, TIMEOUT,
+    cluster, eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
+    propose_many, recorder, recover, reopen, same_texts, start, status, take_snapshot, transfer,
+    Behaviour, Folder, Member, Messages, TIMEOUT,
 };
-use libraft::directory::Mark;
-use libraft::disk::FileSystem;
-use libraft::stopped::StoppedNode;
+use libraft::stopped::{self, StoppedNode};
 use libraft::{Change, Code, Error, GroupOptions, Node, NodeOptions};
 
 fn copy(from: &Path, to: &Path) {
@@ -129,46 +127,23 @@ fn a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force
 }
 
 #[test]
-fn a_marked_directory_can_be_recovered_and_then_takes_in_the_member_that_marked_it() {
+fn a_marked_directory_is_recovered_only_alone_and_then_outlasts_the_member_that_marked_it() {
     let folder = Folder::with_key();
     roll_back_node_3(&folder);
-    let mut stopped = StoppedNode::open(&node_options(&folder, 3)).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.close().unwrap();
-    let mut stopped = StoppedNode::open(&node_options(&folder, 1)).unwrap();
-    stopped.forget_group(1, true).unwrap();
-    stopped.close().unwrap();
+    let inventories = [1, 3].map(|id| stopped::inventory(&node_options(&folder, id)).unwrap());
+    assert_eq!(stopped::plan(&inventories, &[2]).unwrap_err().code, Code::WrongIdentity);
 
-    let recovered = [reopen(&folder, 3, group_options(&[]), Behaviour::default())];
+    recover(&node_options(&folder, 3), &[1, 2]);
+    let recovered = reopen(&folder, 3, group_options(&[]), Behaviour::default());
+    let lost = reopen(&folder, 1, group_options(&[]), Behaviour::default()).node;
+    let failure = failure_of(&lost);
+    assert!(failure.message.contains("a recovery has named it as lost"), "{failure}");
+    lost.close().wait().unwrap_err();
+    fs::remove_dir_all(folder.node(1)).unwrap();
     let first = reopen(&folder, 1, waiting(), Behaviour::default());
-    change_at_leader(&recovered, &[add_voter(&folder, 1)]);
-    propose(&recovered[0].group, "new").unwrap();
-    same_texts(&first.probe, &recovered[0].probe);
+    eventually("a write", || propose(&recovered.group, "new").ok());
+    same_texts(&first.probe, &recovered.probe);
     assert_eq!(first.probe.texts(), ["old", "new"]);
-}
-
-#[test]
-fn a_directory_stays_marked_until_each_group_is_recovered_or_forgotten() {
-    let folder = Folder::new();
-    let node = Node::open(node_options(&folder, 1)).unwrap();
-    for group_id in 1..=3 {
-        form_alone(&node, GroupOptions { group_id, ..waiting() });
-    }
-    node.close().wait().unwrap();
-    // Each of the groups may have grown since the copy was made.
-    Mark::RolledBack { told_by: 2 }.store(&FileSystem::new(folder.node(1))).unwrap();
-    let repair = |repair: &dyn Fn(&mut StoppedNode) -> libraft::Result<()>| {
-        let mut stopped = StoppedNode::open(&node_options(&folder, 1)).unwrap();
-        repair(&mut stopped).unwrap();
-        let (mark, undecided) = (stopped.mark().unwrap(), stopped.undecided_groups().unwrap());
-        stopped.close().unwrap();
-        (mark, undecided)
-    };
-    let mark = Some(Mark::RolledBack { told_by: 2 });
-    assert_eq!(repair(&|stopped| stopped.recover(1)), (mark, vec![2, 3]));
-    assert_eq!(repair(&|stopped| stopped.recover(3)), (mark, vec![2]));
-    assert_eq!(repair(&|stopped| stopped.forget_group(2, true)), (None, vec![]));
-    Node::open(node_options(&folder, 1)).unwrap().close().wait().unwrap();
 }
 
 #[test]
@@ -256,20 +231,6 @@ fn log_snapshots_and_data_may_each_be_on_a_disk_of_its_own() {
         node.close().wait().unwrap();
     }
     assert!(!folder.node(1).join("log").exists() && !folder.node(1).join("snapshots").exists());
-}
-
-#[test]
-fn a_recovered_older_copy_is_not_healthy_while_the_former_members_run() {
-    let folder = Folder::with_key();
-    roll_back_node_3(&folder);
-    let mut stopped = StoppedNode::open(&node_options(&folder, 3)).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.close().unwrap();
-    let recovered = reopen(&folder, 3, group_options(&[]), Behaviour::default());
-    eventually("its health", || recovered.node.health().unwrap().healthy.then_some(()));
-    // The two formations never exchange a message, since node 1 refuses the directory.
-    let _first = reopen(&folder, 1, group_options(&[]), Behaviour::default());
-    assert_doubted_but_serving(&recovered);
 }
 
 #[test]
@@ -404,32 +365,6 @@ fn a_stranger_that_has_met_a_copy_cannot_stop_the_original() {
     nodes[0].close().wait().unwrap();
     put_back(&folder, 1, &original);
     assert_doubted_but_serving(&reopen(&folder, 1, waiting(), Behaviour::default()));
-}
-
-#[test]
-fn a_former_member_cannot_stop_a_node_that_recovered_one_group_and_forgot_the_other() {
-    let folder = Folder::with_key();
-    folder.expect_elections();
-    let members = cluster(&folder, 2, |_| Behaviour::default());
-    let nodes = [members[0].node.clone(), members[1].node.clone()];
-    let options = GroupOptions { group_id: 2, ..group_options(&members_of(&nodes)) };
-    let others = nodes.map(|node| start(node, options.clone(), Behaviour::default()));
-    propose(&others[1].group, "formed").unwrap();
-    members[1].node.close().wait().unwrap();
-    let backup = folder.node(2).with_extension("backup");
-    copy(&folder.node(2), &backup);
-    let back = reopen(&folder, 2, waiting(), Behaviour::default());
-    eventually("a write", || propose(&members[0].group, "later").ok());
-    [&members[0], &back].iter().for_each(|member| member.node.close().wait().unwrap());
-    put_back(&folder, 2, &backup);
-
-    let mut stopped = StoppedNode::open(&node_options(&folder, 2)).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.forget_group(2, true).unwrap();
-    stopped.close().unwrap();
-    let recovered = reopen(&folder, 2, waiting(), Behaviour::default());
-    let _former = reopen(&folder, 1, waiting(), Behaviour::default());
-    assert_doubted_but_serving(&recovered);
 }
 
 #[test]

@@ -53,7 +53,8 @@ fn the_metrics_have_the_programs_values_while_its_handler_is_registered() {
     let (node, _) = open(&folder);
     let jobs = |queue| move || vec![Metric::gauge("jobs", "Jobs.", 3.0).with_label("queue", queue)];
     let registrations = ["a", "b\""].map(|queue| node.add_metrics_handler(jobs(queue)).unwrap());
-    let lines = "# TYPE jobs gauge\njobs{queue=\"a\"} 3\njobs{queue=\"b\\\"\"} 3\n";
+    let lines = "# TYPE jobs gauge\njobs{cluster=\"tests\",queue=\"a\"} 3\n\
+                 jobs{cluster=\"tests\",queue=\"b\\\"\"} 3\n";
     assert!(node.metrics().unwrap().contains(lines), "{}", node.metrics().unwrap());
     drop(registrations);
     assert!(!node.metrics().unwrap().contains("jobs"));

@@ -85,8 +85,8 @@ fn the_nodes_of_a_sleeping_group_stop_writing_to_their_disks() {
     let members = cluster(&folder, 3, |_| Behaviour::default());
     let syncs = |member: &Member| -> u64 {
         let metrics = member.node.metrics().unwrap();
-        let count =
-            |line: &str| line.strip_prefix("libraft_disk_sync_seconds_count ")?.parse().ok();
+        let name = "libraft_disk_sync_seconds_count{cluster=\"tests\"} ";
+        let count = |line: &str| line.strip_prefix(name)?.parse().ok();
         metrics.lines().find_map(count).unwrap()
     };
     let all_syncs = || members.iter().map(syncs).sum::<u64>();

@@ -333,7 +333,7 @@ fn a_node_is_not_healthy_while_its_storage_hangs() {
     member.group.take_snapshot().on_complete(callback).unwrap();
     let hangs = |problem: &String| problem.contains("the snapshot storage hangs: `");
     eventually("the problem", || health().messages().iter().any(hangs).then_some(()));
-    assert!(member.node.metrics().unwrap().contains("\nlibraft_healthy 0\n"));
+    assert!(member.node.metrics().unwrap().contains("\nlibraft_healthy{cluster=\"tests\"} 0\n"));
     storage.set_shut(false);
     eventually("health", || health().healthy.then_some(()));
 }

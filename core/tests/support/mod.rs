@@ -573,3 +573,10 @@ pub fn await_problem(node: &libraft::Node, kind: libraft::ProblemKind) -> libraf
     let find = || node.health().unwrap().problems.into_iter().find(|problem| problem.kind == kind);
     eventually(kind.sentence(), find)
 }
+
+/// Recovers the stopped node with these options as the single survivor.
+pub fn recover(options: &NodeOptions, lost: &[u64]) {
+    let inventory = libraft::stopped::inventory(options).unwrap();
+    let plan = libraft::stopped::plan(&[inventory], lost).unwrap();
+    libraft::stopped::apply(options, &plan).unwrap();
+}

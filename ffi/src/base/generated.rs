@@ -95,10 +95,10 @@ pub type libraft_node_tuning = *const c_char;
 ///   returns. 0 means never. By default 0.
 /// - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
 ///   the state does not change. By default 60 min; from 1 ms to 365 days.
-/// - `retained_backups`: How many of the newest backups stay in `backup_to`. Older ones are removed
-///   once a newer one has been verified, unless `retained_backup_days` keeps them. Backups of other
-///   formations of the group are never removed. If both options are 0, all backups stay. By default
-///   0; from 0 to 100,000.
+/// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Once a newer
+///   backup has been verified, the chains are removed in which neither this option nor
+///   `retained_backup_days` keeps one. Backups of other formations of the group are never removed.
+///   If both options are 0, all backups stay. By default 0; from 0 to 100,000.
 /// - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 ///   of the most recent days that have one. By default 0; from 0 to 100,000.
 pub type libraft_group_tuning = *const c_char;
@@ -192,6 +192,10 @@ pub const LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT: i32 = 306;
 /// This replica was removed from the group. If its node is added again, the replica resumes
 /// automatically.
 pub const LIBRAFT_ERR_REMOVED: i32 = 307;
+
+/// The group would begin empty, although the catalog's archive has backups of its id. An
+/// operator must restore it, or start it empty.
+pub const LIBRAFT_ERR_BACKUPS_EXIST: i32 = 308;
 
 /// A file could not be read or written.
 pub const LIBRAFT_ERR_IO: i32 = 401;
@@ -319,6 +323,7 @@ pub fn code_name(code: i32) -> &'static CStr {
         LIBRAFT_ERR_UNKNOWN_MEMBER => c"UNKNOWN_MEMBER",
         LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT => c"INITIAL_MEMBERS_CONFLICT",
         LIBRAFT_ERR_REMOVED => c"REMOVED",
+        LIBRAFT_ERR_BACKUPS_EXIST => c"BACKUPS_EXIST",
         LIBRAFT_ERR_IO => c"IO",
         LIBRAFT_ERR_NO_SPACE => c"NO_SPACE",
         LIBRAFT_ERR_CORRUPTED => c"CORRUPTED",
@@ -471,10 +476,10 @@ pub const LIBRAFT_PROBLEM_FORMATION_REFUSED: i32 = 307;
 /// The group already exists, without this data directory.
 pub const LIBRAFT_PROBLEM_NOT_JOINED: i32 = 308;
 
-/// This node is copying the backup that `restore_from` names.
+/// This node reads the archive, to find or copy the state with which the group begins.
 pub const LIBRAFT_PROBLEM_FETCHING: i32 = 309;
 
-/// The backup that `restore_from` names cannot be used.
+/// The group cannot begin, because its archive or its backup cannot be used.
 pub const LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE: i32 = 310;
 
 /// This node waits to be added to the group by its leader.
@@ -488,6 +493,9 @@ pub const LIBRAFT_PROBLEM_SECOND_GROUP: i32 = 313;
 
 /// Another formation of the group has replaced this replica, which keeps its data.
 pub const LIBRAFT_PROBLEM_SUPERSEDED: i32 = 314;
+
+/// The group has backups, so it does not begin empty by itself.
+pub const LIBRAFT_PROBLEM_AWAITS_RESTORE: i32 = 315;
 
 /// The group has no leader that this node knows.
 pub const LIBRAFT_PROBLEM_NO_LEADER: i32 = 401;
@@ -537,8 +545,8 @@ pub const LIBRAFT_PROBLEM_MACHINE_LINGERS: i32 = 509;
 /// The catalog has not started the groups of this node yet.
 pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;
 
-/// The replica was recovered, and does not serve until the catalog has adopted it.
-pub const LIBRAFT_PROBLEM_UNADOPTED: i32 = 602;
+/// The catalog lists groups of which no replica has survived.
+pub const LIBRAFT_PROBLEM_GROUPS_LOST: i32 = 602;
 
 /// The catalog has given this node the group, but the program has started that id itself.
 pub const LIBRAFT_PROBLEM_ID_IN_USE: i32 = 603;
@@ -817,8 +825,8 @@ pub struct libraft_group_status {
     /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
     /// since the member became the leader. Only the leader knows it; on other members it is 0.
     pub backup_age_ms: u64,
-    /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
-    /// knows it. May be NULL.
+    /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
+    /// May be NULL.
     pub backup_failure: *const libraft_error,
 }
 
@@ -1018,48 +1026,54 @@ pub struct libraft_backup {
     pub term: u64,
     /// The length of the state in bytes.
     pub bytes: u64,
-    /// Bytes of the state that were written because the archive did not have them yet. 0 if nothing
+    /// Bytes of the state that were written because its chain did not have them yet. 0 if nothing
     /// was applied since an earlier backup; `backup` then returns that backup.
     pub written_bytes: u64,
+    /// Identifies the backup in its archive.
+    pub name: *const c_char,
+    /// The folder of its chain: a full backup and its increments, which are removed together.
+    pub chain: *const c_char,
+    /// The name of the cluster.
+    pub cluster: *const c_char,
+    /// The formation of the group: see libraft_group_status.
+    pub formation: *const c_char,
+    /// The group's generation; 0 unless a catalog has created it.
+    pub generation: u64,
+    /// The `data` with which a catalog has created the group.
+    pub data: *const c_char,
+    pub data_len: usize,
+    /// How many voters the group had.
+    pub voters: u64,
+    /// The version of the state machine.
+    pub machine_version: u64,
+    /// When it was made, in seconds since the Unix epoch; 0 if unknown.
+    pub made_at_seconds: u64,
+    /// Whether a catalog has deleted this generation of the group since.
+    pub is_deleted: i32,
+    pub reserved0: i32,
 }
 
 // SAFETY: the struct has its size first, and only numbers and pointers.
 unsafe impl Record for libraft::backup::Backup {
     type Raw = libraft_backup;
 
-    fn describe(&self, raw: &mut Self::Raw, _: &mut Arena) {
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
         raw.group_id = self.group_id;
         raw.index = self.index;
         raw.term = self.term;
         raw.bytes = self.bytes;
         raw.written_bytes = self.written_bytes;
-    }
-}
-
-/// A backup and its origin.
-#[repr(C)]
-#[derive(Clone, Copy)]
-pub struct libraft_archived_backup {
-    pub size: usize,
-    /// The name of the cluster.
-    pub cluster: *const c_char,
-    /// The formation of the group: see libraft_group_status.
-    pub formation: *const c_char,
-    /// When it was created, in seconds since the Unix epoch; 0 if unknown.
-    pub made_at_seconds: u64,
-    /// Its group, index and size.
-    pub backup: *const libraft_backup,
-}
-
-// SAFETY: the struct has its size first, and only numbers and pointers.
-unsafe impl Record for libraft::backup::ArchivedBackup {
-    type Raw = libraft_archived_backup;
-
-    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.name = arena.text(&self.name);
+        raw.chain = arena.text(&self.chain);
         raw.cluster = arena.text(&self.cluster);
         raw.formation = arena.text(self.formation.to_string());
+        raw.generation = self.generation;
+        raw.data = arena.text(&self.data);
+        raw.data_len = self.data.len();
+        raw.voters = self.voters;
+        raw.machine_version = self.machine_version;
         raw.made_at_seconds = self.made_at_seconds;
-        raw.backup = arena.record(&self.backup);
+        raw.is_deleted = i32::from(self.is_deleted);
     }
 }
 
@@ -1069,7 +1083,7 @@ unsafe impl Record for libraft::backup::ArchivedBackup {
 pub struct libraft_backup_list {
     pub size: usize,
     /// The backups of all formations, by group and oldest first.
-    pub backups: *const *const libraft_archived_backup,
+    pub backups: *const *const libraft_backup,
     pub backups_count: usize,
     /// One sentence for each manifest that cannot be read.
     pub problems: *const *const c_char,
@@ -1093,8 +1107,9 @@ unsafe impl Record for libraft_shared::calls::BackupList {
 #[derive(Clone, Copy)]
 pub struct libraft_find_options {
     pub size: usize,
-    /// Considers only backups whose index is below this. 0 means no limit.
-    pub before_index: u64,
+    /// Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
+    /// means no limit.
+    pub before_seconds: u64,
     /// Also reads the whole backup, and verifies the hash of each block.
     pub verify: i32,
     pub reserved0: i32,
@@ -1105,8 +1120,8 @@ impl Input for libraft_find_options {
 
     unsafe fn read(&self) -> libraft::Result<Self::Read> {
         let mut read = Self::Read::default();
-        if self.before_index != 0 {
-            read.before_index = self.before_index;
+        if self.before_seconds != 0 {
+            read.before_seconds = self.before_seconds;
         }
         if self.verify != 0 {
             read.verify = boundary::flag(self.verify, "verify")?;
@@ -1134,10 +1149,9 @@ pub unsafe extern "C" fn libraft_generate_cluster_key(
     }
 }
 
-/// Finds the newest backup of a group, if there is one. If the group was formed several times,
-/// only the formation that was backed up last counts. Fails with LIBRAFT_ERR_CORRUPTED, or as
-/// the archive does. By default the call has no timeout. Result: libraft_call_get_backup; NULL
-/// if there is none.
+/// Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+/// deleted do not count. Fails with LIBRAFT_ERR_CORRUPTED, or as the archive does. By default
+/// the call has no timeout. Result: libraft_call_get_backup; NULL if there is none.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_find_backup(
     archive: *const libraft_storage,
@@ -1220,13 +1234,13 @@ pub unsafe extern "C" fn libraft_call_get_backup_list(
     }
 }
 
-/// Removes the backup of a group at `index`, if it exists. Its blocks stay until
-/// libraft_prune_backups. By default the call has no timeout.
+/// Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for
+/// all of its chains. Fails with LIBRAFT_ERR_NOT_FOUND if there are none. By default the call
+/// has no timeout.
 #[no_mangle]
-pub unsafe extern "C" fn libraft_remove_backup(
+pub unsafe extern "C" fn libraft_remove_backups(
     archive: *const libraft_storage,
-    group_id: u64,
-    index: u64,
+    folder: *const c_char,
     how: *const libraft_call_options,
     call: *mut *mut libraft_call,
     error: *mut *mut libraft_error,
@@ -1235,44 +1249,8 @@ pub unsafe extern "C" fn libraft_remove_backup(
     unsafe {
         boundary::call(error, || {
             let archive = storage::get(archive)?;
-            submit::call(libraft_shared::calls::remove_backup(archive, group_id, index), how, call)
-        })
-    }
-}
-
-/// Removes the blocks that no backup needs, and returns their number. Fails with
-/// LIBRAFT_ERR_BUSY while a backup is in progress. By default the call has no timeout. Result:
-/// libraft_call_get_number.
-#[no_mangle]
-pub unsafe extern "C" fn libraft_prune_backups(
-    archive: *const libraft_storage,
-    how: *const libraft_call_options,
-    call: *mut *mut libraft_call,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            let archive = storage::get(archive)?;
-            submit::call(libraft_shared::calls::prune_backups(archive), how, call)
-        })
-    }
-}
-
-/// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
-pub unsafe extern "C" fn libraft_call_get_number(
-    call: *mut libraft_call,
-    number: *mut u64,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            let number = Out::required(number, "number")?;
-            let value = call::get(call, |result: &u64, _| *result)?;
-            number.set(value);
-            Ok(())
+            let folder = boundary::text(folder, "folder")?;
+            submit::call(libraft_shared::calls::remove_backups(archive, folder), how, call)
         })
     }
 }
@@ -1535,6 +1513,24 @@ pub unsafe extern "C" fn libraft_group_change_membership(
             let group = crate::handle::get(group)?;
             let changes = boundary::read_array(changes, changes_count)?;
             submit::call(group.change_membership(changes), how, call)
+        })
+    }
+}
+
+/// Waits for a call, and gets its result: see CALLS.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_call_get_number(
+    call: *mut libraft_call,
+    number: *mut u64,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let number = Out::required(number, "number")?;
+            let value = call::get(call, |result: &u64, _| *result)?;
+            number.set(value);
+            Ok(())
         })
     }
 }

@@ -101,13 +101,12 @@ pub struct libraft_group_options {
     pub priority: i64,
     /// Text that all members can read, such as an address for clients. At most 256 bytes.
     pub member_text: *const c_char,
-    /// A new group starts from a backup in this archive. Give all initial members the same backup.
-    /// Ignored if the data directory already holds the group.
+    /// A new group begins with the newest backup in this archive. Give it to all initial members.
+    /// Ignored once the group exists, and if `backup_to` has another backup as its newest.
     pub restore_from: *mut libraft_storage,
-    /// The index of the backup in `restore_from`. By default the newest one.
-    pub restore_index: u64,
     /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
-    /// backup. Give all members the same archive.
+    /// backup. Give all members the same archive. A new group does not form while it has backups of
+    /// the group, or cannot be read: see `raftctl restore`.
     pub backup_to: *mut libraft_storage,
     pub tuning: libraft_group_tuning,
 }
@@ -212,7 +211,6 @@ impl Input for libraft_group_options {
                 priority: self.priority,
                 member_text: text(self.member_text, "`member_text`")?,
                 restore_from: read_storage(self.restore_from)?,
-                restore_index: self.restore_index,
                 backup_to: read_storage(self.backup_to)?,
                 ..GroupOptions::new(self.group_id)
             };

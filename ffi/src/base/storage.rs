@@ -145,8 +145,8 @@ fn check(callbacks: &libraft_storage_callbacks) -> Result<()> {
     Ok(())
 }
 
-/// Opens a storage that keeps each object in a file below the directory `path`, and creates the
-/// directory if it does not exist. It leaves 32 MiB of the disk free. Blocks.
+/// Opens a storage that keeps each object in a file below the directory `path`, which is created
+/// when it is first used. It leaves 32 MiB of the disk free. Blocks.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_storage_open_directory(
     path: *const c_char,

@@ -24,6 +24,10 @@ pub struct libraft_group_spec {
     /// The version of its state machine from the first entry on. It rises later, as that of any
     /// group: see `machine_version` in `GroupOptions`.
     pub machine_version: u64,
+    /// The name of a backup in the catalog's `backup_to`, with whose state the group begins. It may
+    /// be of another group id. The group has at least the backup's `machine_version`, and the
+    /// backup's `data` if it is given none. Without a name, the group begins empty.
+    pub backup: *const c_char,
 }
 
 impl Input for libraft_group_spec {
@@ -40,6 +44,9 @@ impl Input for libraft_group_spec {
             read.data = boundary::copy(self.data, self.data_len, "data")?;
             if self.machine_version != 0 {
                 read.machine_version = self.machine_version;
+            }
+            if !self.backup.is_null() {
+                read.backup = boundary::text(self.backup, "backup")?;
             }
         }
         Ok(read)
@@ -69,7 +76,9 @@ pub struct libraft_catalog_group {
     /// Whether exactly `members` vote. False while the group forms, moves, or takes an emptied node
     /// back.
     pub settled: i32,
-    pub reserved0: i32,
+    /// Whether a recovery has found no replica with its state. It then has no members, until it is
+    /// created again from a backup, or deleted.
+    pub lost: i32,
 }
 
 // SAFETY: the struct has its size first, and only numbers and pointers.
@@ -87,6 +96,7 @@ unsafe impl Record for libraft::catalog::CatalogGroup {
         raw.data = arena.text(&self.data);
         raw.data_len = self.data.len();
         raw.settled = i32::from(self.settled);
+        raw.lost = i32::from(self.lost);
     }
 }
 
@@ -126,12 +136,14 @@ pub unsafe extern "C" fn libraft_catalog_wait_ready(
     }
 }
 
-/// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
-/// if that is a member. Members that are down start it when they return.
+/// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
+/// runs on this node if that is a member. Members that are down start it when they return.
 ///
-/// Fails with LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the
-/// catalog; LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE.
-/// Result: libraft_call_get_catalog_group.
+/// Fails with LIBRAFT_ERR_BACKUPS_EXIST if it would begin empty beside backups of its id; with
+/// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
+/// LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the catalog;
+/// LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE. Result:
+/// libraft_call_get_catalog_group.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_catalog_create_group(
     catalog: *mut libraft_catalog,

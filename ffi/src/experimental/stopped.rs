@@ -2,7 +2,7 @@
 
 use std::ffi::c_char;
 
-use libraft::stopped::{self, Inspection, StoppedGroup};
+use libraft::stopped::{self, Inspection, Inventory, Plan, StoppedGroup};
 use libraft::{NodeOptions, Result};
 
 use crate::arena::{Arena, Record};
@@ -23,8 +23,8 @@ pub struct libraft_stopped_node {
     pub node_id: u64,
     /// Identifies the data directory.
     pub incarnation: *const c_char,
-    /// Why the node does not start, if a member has reported its directory as rolled back or
-    /// copied; otherwise empty.
+    /// Why the node does not start, if a member has reported its directory as rolled back,
+    /// copied or lost; otherwise empty.
     pub mark: *const c_char,
     /// The groups that the node holds, by ascending id.
     pub groups: *const *const libraft_stopped_group,
@@ -145,24 +145,92 @@ pub unsafe extern "C" fn libraft_stopped_verify(
     }
 }
 
-/// Makes a stopped node the only member of a group that has permanently lost its majority, as
-/// `raftctl recover` does. The change is durable when this returns.
-///
-/// This can lose acknowledged writes: those that only other members have. It asks no question, so
-/// show the operator the result of libraft_stopped_inspect first. Recover one node only: the one
-/// with the highest `last_term`, and among those the highest `last_index`. The others are refused
-/// until they have forgotten the group and were added again. A mark is lifted once every group of
-/// the directory is recovered or forgotten.
+/// Describes a stopped node for libraft_stopped_plan, as `raftctl recover inventory` does. It
+/// writes nothing. `*inventory` is the text of a file; free it with libraft_free.
 #[no_mangle]
-pub unsafe extern "C" fn libraft_stopped_recover(
+pub unsafe extern "C" fn libraft_stopped_inventory(
     options: *const libraft_node_options,
-    group_id: u64,
+    inventory: *mut *const c_char,
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
         boundary::call(error, || {
-            stopped::recover(&read_options("libraft_stopped_recover", options)?, group_id)
+            let out = Out::required(inventory, "inventory")?;
+            let found = stopped::inventory(&read_options("libraft_stopped_inventory", options)?)?;
+            out.set(Arena::give(|arena| arena.text(found.encode())));
+            Ok(())
+        })
+    }
+}
+
+/// Plans the recovery from a lost majority, as `raftctl recover plan` does. It takes the
+/// inventories of all surviving nodes and the ids of the `lost` ones, and touches no directory.
+/// `*plan` is the text of a file; free it with libraft_free.
+///
+/// Fails with LIBRAFT_ERR_UNKNOWN_MEMBER if a member has no inventory and is not named as lost.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_stopped_plan(
+    inventories: *const *const c_char,
+    inventories_count: usize,
+    lost: *const u64,
+    lost_count: usize,
+    plan: *mut *const c_char,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let out = Out::required(plan, "plan")?;
+            let mut decoded = Vec::new();
+            for text in boundary::array(inventories, inventories_count, "inventories")? {
+                decoded.push(Inventory::decode(&boundary::text(*text, "an inventory")?)?);
+            }
+            let made = stopped::plan(&decoded, boundary::array(lost, lost_count, "lost")?)?;
+            out.set(Arena::give(|arena| arena.text(made.encode())));
+            Ok(())
+        })
+    }
+}
+
+/// Says what a plan keeps, what may be lost, and what needs a backup, in text for the operator.
+/// Free `*description` with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_stopped_describe_plan(
+    plan: *const c_char,
+    description: *mut *const c_char,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let out = Out::required(description, "description")?;
+            let plan = Plan::decode(&boundary::text(plan, "plan")?)?;
+            out.set(Arena::give(|arena| arena.text(plan.to_string())));
+            Ok(())
+        })
+    }
+}
+
+/// Applies a plan to a stopped node and lifts its `mark`, as `raftctl recover apply` does. The
+/// change is durable when this returns. It is safe to repeat. If it is interrupted, the node does
+/// not start until it was repeated.
+///
+/// This can lose acknowledged writes: those that only the lost nodes have. It asks no question, so
+/// show the operator the result of libraft_stopped_describe_plan first, and have them confirm that
+/// no lost node can start. Fails with LIBRAFT_ERR_INVALID_ARGUMENT, and changes nothing, if the
+/// plan was not made from this directory as it is now.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_stopped_apply(
+    options: *const libraft_node_options,
+    plan: *const c_char,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let options = read_options("libraft_stopped_apply", options)?;
+            stopped::apply(&options, &Plan::decode(&boundary::text(plan, "plan")?)?)
         })
     }
 }
@@ -172,8 +240,7 @@ pub unsafe extern "C" fn libraft_stopped_recover(
 /// durable when this returns.
 ///
 /// A group that has formed requires 1 as `force`; otherwise pass 0. That can lose acknowledged
-/// writes: use it only if the node was removed from the group, or the group was recovered without
-/// it.
+/// writes: use it only if the node was removed from the group.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_stopped_forget_group(
     options: *const libraft_node_options,

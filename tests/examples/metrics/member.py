@@ -33,7 +33,9 @@ class Count(libraft.StateMachine):
 with libraft.Node.open(
     cluster="metrics", node_id=number, directory=directory, listen_address=members[number], cluster_key=key
 ) as node:
-    group = node.start_group(1, Count(), initial_members=members)
+    archive = libraft.DirectoryStorage(os.path.join(os.path.dirname(directory), "backups"))
+    group = node.start_group(1, Count(), initial_members=members, backup_to=archive)
+    store = node.start_store(2, initial_members=members)
 
     class Metrics(BaseHTTPRequestHandler):
         """Answers every request with the metrics, after one proposal."""

@@ -112,6 +112,7 @@ fn peer_info(node_id: u64) -> PeerInfo {
         openings: Vec::new(),
         position: 0,
         receipt: None,
+        plans: Vec::new(),
         feature_level: 1,
         advertised_address: "127.0.0.1:7001".to_string(),
         frame_bytes_max: FRAME_BYTES_MAX,

@@ -50,9 +50,8 @@ export function generateClusterKey(): string {
 }
 
 /**
- * Finds the newest backup of a group, if there is one. If the group was formed several times, only
- * the formation that was backed up last counts. Fails with `CORRUPTED`, or as the archive does. By
- * default the call has no timeout.
+ * Finds the newest backup of a group, if there is one. Those of a group that a catalog has deleted
+ * do not count. Fails with `CORRUPTED`, or as the archive does. By default the call has no timeout.
  */
 export function findBackup(
   archive: Storage,
@@ -68,24 +67,15 @@ export function listBackups(archive: Storage, options?: CallOptions): Promise<Ba
 }
 
 /**
- * Removes the backup of a group at `index`, if it exists. Its blocks stay until `pruneBackups`. By
- * default the call has no timeout.
+ * Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for all
+ * of its chains. Fails with `NOT_FOUND` if there are none. By default the call has no timeout.
  */
-export function removeBackup(
+export function removeBackups(
   archive: Storage,
-  groupId: Id,
-  index: Id,
+  folder: string,
   options?: CallOptions,
 ): Promise<void> {
-  return submit('remove_backup', [archive, groupId, index], options);
-}
-
-/**
- * Removes the blocks that no backup needs, and returns their number. Fails with `BUSY` while a
- * backup is in progress. By default the call has no timeout.
- */
-export function pruneBackups(archive: Storage, options?: CallOptions): Promise<number> {
-  return submit('prune_backups', [archive], options);
+  return submit('remove_backups', [archive, folder], options);
 }
 
 /** An open node: the membership of this process in a cluster. It runs any number of groups. */
@@ -748,11 +738,13 @@ export class Catalog extends Handle {
   }
 
   /**
-   * Creates a group, which begins empty. Completes when it has a leader, and runs on this node if
-   * that is a member. Members that are down start it when they return.
+   * Creates a group, which begins empty or from a backup. Completes when it has a leader, and runs
+   * on this node if that is a member. Members that are down start it when they return.
    *
-   * Fails with `GROUP_EXISTS`; `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no
-   * majority of the members runs; `NO_SPACE`.
+   * Fails with `BACKUPS_EXIST` if it would begin empty beside backups of its id; with the error of
+   * the catalog's `backupTo` if that, or the backup, cannot be read; `GROUP_EXISTS`;
+   * `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no majority of the members
+   * runs; `NO_SPACE`.
    */
   createGroup(spec: GroupSpec, options?: CallOptions): Promise<CatalogGroup> {
     return submit('Catalog.create_group', [this, spec], options);

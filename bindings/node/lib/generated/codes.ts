@@ -91,6 +91,11 @@ export const Code = {
    * automatically.
    */
   REMOVED: 'REMOVED',
+  /**
+   * The group would begin empty, although the catalog's archive has backups of its id. An operator
+   * must restore it, or start it empty.
+   */
+  BACKUPS_EXIST: 'BACKUPS_EXIST',
   /** A file could not be read or written. */
   IO: 'IO',
   /** The disk is full. Service resumes automatically when space is available. */
@@ -206,6 +211,7 @@ export const NUMBERS: Record<Code, number> = {
   UNKNOWN_MEMBER: 305,
   INITIAL_MEMBERS_CONFLICT: 306,
   REMOVED: 307,
+  BACKUPS_EXIST: 308,
   IO: 401,
   NO_SPACE: 402,
   CORRUPTED: 403,

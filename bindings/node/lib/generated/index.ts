@@ -8,8 +8,7 @@ export {
   generateClusterKey,
   findBackup,
   listBackups,
-  removeBackup,
-  pruneBackups,
+  removeBackups,
 } from './calls';
 export { Code } from './codes';
 export type * from './options';

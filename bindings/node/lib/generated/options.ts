@@ -230,13 +230,11 @@ export interface GroupOptions {
    */
   priority?: bigint | number | undefined;
   /**
-   * A new group starts from a backup in this archive. Give all initial members the same backup: a
-   * member with a different backup, or none, is refused. Members that are added later receive the
-   * state from the group. Ignored if the data directory already holds the group.
+   * A new group begins with the newest backup in this archive, which may be of another cluster.
+   * Give it to all initial members. It is ignored once the group exists, and if `backupTo` has
+   * another backup as its newest. A group with `backupTo` does not need it: see that option.
    */
   restoreFrom?: Storage | undefined;
-  /** The index of the backup in `restoreFrom`. 0 means the newest one. By default 0. */
-  restoreIndex?: Id | undefined;
   /**
    * An automatic snapshot is taken when the last one is this old and entries have been applied
    * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
@@ -286,6 +284,9 @@ export interface GroupOptions {
    * The leader backs up the group to this archive every `backupIntervalMs`, and verifies each
    * backup. Give all members the same archive, and the same options for it. Several groups of a
    * cluster may share an archive.
+   *
+   * A new group does not form while the archive has backups of it, or cannot be read. It waits for
+   * `raftctl restore` or `raftctl start-empty`.
    */
   backupTo?: Storage | undefined;
   /**
@@ -294,9 +295,10 @@ export interface GroupOptions {
    */
   backupIntervalMs?: number | undefined;
   /**
-   * How many of the newest backups stay in `backupTo`. Older ones are removed once a newer one has
-   * been verified, unless `retainedBackupDays` keeps them. Backups of other formations of the group
-   * are never removed. If both options are 0, all backups stay. By default 0; from 0 to 100,000.
+   * At least this many of the newest backups stay in `backupTo`. Once a newer backup has been
+   * verified, the chains are removed in which neither this option nor `retainedBackupDays` keeps
+   * one. Backups of other formations of the group are never removed. If both options are 0, all
+   * backups stay. By default 0; from 0 to 100,000.
    */
   retainedBackups?: number | undefined;
   /**
@@ -339,8 +341,11 @@ export interface ChangeOptions {
 
 /** Which backup to find. */
 export interface FindOptions {
-  /** Considers only backups whose index is below this. 0 means no limit. */
-  beforeIndex?: Id | undefined;
+  /**
+   * Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
+   * means no limit.
+   */
+  beforeSeconds?: number | undefined;
   /** Also reads the whole backup, and verifies the hash of each block. */
   verify?: boolean | undefined;
 }
@@ -457,4 +462,10 @@ export interface GroupSpec {
    * see `machineVersion` in `GroupOptions`.
    */
   machineVersion?: number | undefined;
+  /**
+   * The name of a backup in the catalog's `backupTo`, with whose state the group begins. It may be
+   * of another group id. The group has at least the backup's `machineVersion`, and the backup's
+   * `data` if it is given none. Without a name, the group begins empty.
+   */
+  backup?: string | undefined;
 }

@@ -110,13 +110,33 @@ export interface Backup {
   index: bigint;
   /** The term of that entry. */
   term: bigint;
+  /** The `data` with which a catalog has created the group. */
+  data: Buffer;
   /** The length of the state in bytes. */
   bytes: number;
   /**
-   * Bytes of the state that were written because the archive did not have them yet. 0 if nothing
-   * was applied since an earlier backup; `backup` then returns that backup.
+   * Bytes of the state that were written because its chain did not have them yet. 0 if nothing was
+   * applied since an earlier backup; `backup` then returns that backup.
    */
   writtenBytes: number;
+  /** Identifies the backup in its archive. */
+  name: string;
+  /** The folder of its chain: a full backup and its increments, which are removed together. */
+  chain: string;
+  /** The name of the cluster. */
+  cluster: string;
+  /** The formation of the group: see `GroupStatus`. */
+  formation: string;
+  /** The group's generation; 0 unless a catalog has created it. */
+  generation: number;
+  /** How many voters the group had. */
+  voters: number;
+  /** The version of the state machine. */
+  machineVersion: number;
+  /** When it was made, in seconds since the Unix epoch; 0 if unknown. */
+  madeAtSeconds: number;
+  /** Whether a catalog has deleted this generation of the group since. */
+  isDeleted: boolean;
 }
 
 /** The leader of a group, as far as this node knows. */
@@ -227,10 +247,7 @@ export interface GroupStatus {
    * since the member became the leader. Only the leader knows it; on other members it is 0.
    */
   backupAgeMs: number;
-  /**
-   * Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
-   * it.
-   */
+  /** Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it. */
   backupFailure?: LibraftError;
   /**
    * Whether this formation began with a restore or a recovery. An earlier formation may then have
@@ -301,24 +318,17 @@ export interface Member {
    * there is none. Only the leader knows it; on other members it is empty.
    */
   problem: string;
-}
-
-/** A backup and its origin. */
-export interface ArchivedBackup {
-  /** The name of the cluster. */
-  cluster: string;
-  /** The formation of the group: see `GroupStatus`. */
-  formation: string;
-  /** When it was created, in seconds since the Unix epoch; 0 if unknown. */
-  madeAtSeconds: number;
-  /** Its group, index and size. */
-  backup: Backup;
+  /**
+   * It is a learner that was a voter until the group was recovered. It gets its vote back once it
+   * has the state, and so does its node if that returns with an empty data directory.
+   */
+  awaitsVote: boolean;
 }
 
 /** What an archive holds. */
 export interface BackupList {
   /** The backups of all formations, by group and oldest first. */
-  backups: ArchivedBackup[];
+  backups: Backup[];
   /** One sentence for each manifest that cannot be read. */
   problems: string[];
 }
@@ -480,6 +490,11 @@ export interface CatalogGroup {
   problem: string;
   /** The `data` with which it was created. */
   data: Buffer;
+  /**
+   * Whether a recovery has found no replica with its state. It then has no members, until it is
+   * created again from a backup, or deleted.
+   */
+  lost: boolean;
 }
 
 /**
@@ -512,12 +527,15 @@ export interface CatalogGroup {
  * - `'forming'`: The group is still forming.
  * - `'formation-refused'`: An initial member refuses to form the group.
  * - `'not-joined'`: The group already exists, without this data directory.
- * - `'fetching'`: This node is copying the backup that `restoreFrom` names.
- * - `'backup-unavailable'`: The backup that `restoreFrom` names cannot be used.
+ * - `'fetching'`: This node reads the archive, to find or copy the state with which the group
+ *   begins.
+ * - `'backup-unavailable'`: The group cannot begin, because its archive or its backup cannot be
+ *   used.
  * - `'not-added'`: This node waits to be added to the group by its leader.
  * - `'returning'`: This node has not taken the place of its other member yet.
  * - `'second-group'`: The group has two histories.
  * - `'superseded'`: Another formation of the group has replaced this replica, which keeps its data.
+ * - `'awaits-restore'`: The group has backups, so it does not begin empty by itself.
  * - `'no-leader'`: The group has no leader that this node knows.
  * - `'stalled'`: The leader commits nothing.
  * - `'unheard'`: The messages of this node do not reach the leader.
@@ -535,7 +553,7 @@ export interface CatalogGroup {
  * - `'machine-lingers'`: A callback of the previous state machine still runs, or has abandoned
  *   work.
  * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
- * - `'unadopted'`: The replica was recovered, and does not serve until the catalog has adopted it.
+ * - `'groups-lost'`: The catalog lists groups of which no replica has survived.
  * - `'id-in-use'`: The catalog has given this node the group, but the program has started that id
  *   itself.
  * - `'not-given'`: This node holds a replica that the catalog has not given it, and has stopped it.
@@ -578,6 +596,7 @@ export type ProblemKind =
   | 'returning'
   | 'second-group'
   | 'superseded'
+  | 'awaits-restore'
   | 'no-leader'
   | 'stalled'
   | 'unheard'
@@ -594,7 +613,7 @@ export type ProblemKind =
   | 'state-differs'
   | 'machine-lingers'
   | 'catalog-starting'
-  | 'unadopted'
+  | 'groups-lost'
   | 'id-in-use'
   | 'not-given'
   | 'not-deleted'

@@ -111,10 +111,10 @@ export async function program(): Promise<void> {
   const step: libraft.Change = libraft.Change.addLearner(4n, '127.0.0.1:7004');
   await group.changeMembership([step, libraft.Change.remove(2, { force: true })]);
   const [, archive] = storages;
-  const { index: before, writtenBytes }: libraft.Backup = await group.backup(archive!);
-  const older = await libraft.findBackup(archive!, 1, { beforeIndex: before, verify: true });
-  if (older !== undefined) await libraft.removeBackup(archive!, older.groupId, older.index);
-  node.startGroup({ groupId: 5n, restoreFrom: archive, restoreIndex: before }, new Files());
+  const { madeAtSeconds: before, writtenBytes }: libraft.Backup = await group.backup(archive!);
+  const older = await libraft.findBackup(archive!, 1, { beforeSeconds: before, verify: true });
+  if (older !== undefined) await libraft.removeBackups(archive!, older.chain);
+  node.startGroup({ groupId: 5n, restoreFrom: archive }, new Files());
   console.log(writtenBytes.toFixed());
   const events: libraft.Events = group.events();
   for await (const event of events) watch(event);

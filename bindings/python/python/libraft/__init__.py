@@ -24,8 +24,7 @@ from libraft.calls import (
     find_backup,
     generate_cluster_key,
     list_backups,
-    prune_backups,
-    remove_backup,
+    remove_backups,
     version,
 )
 from libraft.catalog import GroupFactory
@@ -44,7 +43,6 @@ from libraft.exceptions import (
 )
 from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, StateMachine
 from libraft.records import (
-    ArchivedBackup,
     Backup,
     BackupList,
     CatalogGroup,
@@ -67,7 +65,6 @@ from libraft.snapshot import SnapshotInfo, SnapshotReader, SnapshotWriter
 from libraft.storage import DirectoryStorage, Storage
 
 __all__ = [
-    "ArchivedBackup",
     "ArgumentTypeError",
     "AsyncStore",
     "Backup",
@@ -120,8 +117,7 @@ __all__ = [
     "find_backup",
     "generate_cluster_key",
     "list_backups",
-    "prune_backups",
-    "remove_backup",
+    "remove_backups",
     "version",
 ]
 

@@ -194,7 +194,6 @@ class Node(idioms.NodeIdioms):
         snapshot_restore_timeout_ms: int = 600000,
         priority: int = 0,
         restore_from: Storage | None = None,
-        restore_index: int = 0,
         snapshot_interval_ms: int = 0,
         state_comparison_interval_ms: int = 0,
         snapshot_reuse_state: bool = False,
@@ -263,12 +262,10 @@ class Node(idioms.NodeIdioms):
                 it has repeatedly failed to supply other members, the leader first waits for up to
                 64 election timeouts. The target of a requested transfer keeps the leadership,
                 whatever its priority. By default 0.
-            restore_from: A new group starts from a backup in this archive. Give all initial members
-                the same backup: a member with a different backup, or none, is refused. Members that
-                are added later receive the state from the group. Ignored if the data directory
-                already holds the group.
-            restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
-                default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, and if `backup_to` has another backup as its newest. A group with
+                `backup_to` does not need it: see that option.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -300,13 +297,16 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive.
+                it. Several groups of a cluster may share an archive. A new group does not form
+                while the archive has backups of it, or cannot be read. It waits for `raftctl
+                restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
-                removed once a newer one has been verified, unless `retained_backup_days` keeps
-                them. Backups of other formations of the group are never removed. If both options
-                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
+                newer backup has been verified, the chains are removed in which neither this option
+                nor `retained_backup_days` keeps one. Backups of other formations of the group are
+                never removed. If both options are 0, all backups stay. By default 0; from 0 to
+                100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -327,7 +327,6 @@ class Node(idioms.NodeIdioms):
             "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
             "priority": priority,
             "restore_from": restore_from,
-            "restore_index": restore_index,
             "snapshot_interval_ms": snapshot_interval_ms,
             "state_comparison_interval_ms": state_comparison_interval_ms,
             "snapshot_reuse_state": snapshot_reuse_state,
@@ -362,7 +361,6 @@ class Node(idioms.NodeIdioms):
         snapshot_restore_timeout_ms: int = 600000,
         priority: int = 0,
         restore_from: Storage | None = None,
-        restore_index: int = 0,
         snapshot_interval_ms: int = 0,
         state_comparison_interval_ms: int = 0,
         snapshot_reuse_state: bool = False,
@@ -431,12 +429,10 @@ class Node(idioms.NodeIdioms):
                 it has repeatedly failed to supply other members, the leader first waits for up to
                 64 election timeouts. The target of a requested transfer keeps the leadership,
                 whatever its priority. By default 0.
-            restore_from: A new group starts from a backup in this archive. Give all initial members
-                the same backup: a member with a different backup, or none, is refused. Members that
-                are added later receive the state from the group. Ignored if the data directory
-                already holds the group.
-            restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
-                default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, and if `backup_to` has another backup as its newest. A group with
+                `backup_to` does not need it: see that option.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -468,13 +464,16 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive.
+                it. Several groups of a cluster may share an archive. A new group does not form
+                while the archive has backups of it, or cannot be read. It waits for `raftctl
+                restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
-                removed once a newer one has been verified, unless `retained_backup_days` keeps
-                them. Backups of other formations of the group are never removed. If both options
-                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
+                newer backup has been verified, the chains are removed in which neither this option
+                nor `retained_backup_days` keeps one. Backups of other formations of the group are
+                never removed. If both options are 0, all backups stay. By default 0; from 0 to
+                100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -495,7 +494,6 @@ class Node(idioms.NodeIdioms):
             "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
             "priority": priority,
             "restore_from": restore_from,
-            "restore_index": restore_index,
             "snapshot_interval_ms": snapshot_interval_ms,
             "state_comparison_interval_ms": state_comparison_interval_ms,
             "snapshot_reuse_state": snapshot_reuse_state,
@@ -529,7 +527,6 @@ class Node(idioms.NodeIdioms):
         snapshot_restore_timeout_ms: int = 600000,
         priority: int = 0,
         restore_from: Storage | None = None,
-        restore_index: int = 0,
         snapshot_interval_ms: int = 0,
         state_comparison_interval_ms: int = 0,
         snapshot_reuse_state: bool = False,
@@ -595,12 +592,10 @@ class Node(idioms.NodeIdioms):
                 it has repeatedly failed to supply other members, the leader first waits for up to
                 64 election timeouts. The target of a requested transfer keeps the leadership,
                 whatever its priority. By default 0.
-            restore_from: A new group starts from a backup in this archive. Give all initial members
-                the same backup: a member with a different backup, or none, is refused. Members that
-                are added later receive the state from the group. Ignored if the data directory
-                already holds the group.
-            restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
-                default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, and if `backup_to` has another backup as its newest. A group with
+                `backup_to` does not need it: see that option.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -632,13 +627,16 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive.
+                it. Several groups of a cluster may share an archive. A new group does not form
+                while the archive has backups of it, or cannot be read. It waits for `raftctl
+                restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
-                removed once a newer one has been verified, unless `retained_backup_days` keeps
-                them. Backups of other formations of the group are never removed. If both options
-                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
+                newer backup has been verified, the chains are removed in which neither this option
+                nor `retained_backup_days` keeps one. Backups of other formations of the group are
+                never removed. If both options are 0, all backups stay. By default 0; from 0 to
+                100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -659,7 +657,6 @@ class Node(idioms.NodeIdioms):
             "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
             "priority": priority,
             "restore_from": restore_from,
-            "restore_index": restore_index,
             "snapshot_interval_ms": snapshot_interval_ms,
             "state_comparison_interval_ms": state_comparison_interval_ms,
             "snapshot_reuse_state": snapshot_reuse_state,
@@ -2163,13 +2160,17 @@ class Catalog(Handle):
         *,
         data: Data | None = None,
         machine_version: int = 0,
+        backup: str | None = None,
         timeout: float | None = DEFAULT,
     ) -> Future[records.CatalogGroup]:
-        """Creates a group, which begins empty. Completes when it has a leader, and runs on this
-        node if that is a member. Members that are down start it when they return.
+        """Creates a group, which begins empty or from a backup. Completes when it has a leader,
+        and runs on this node if that is a member. Members that are down start it when they
+        return.
 
-        Fails with Code.GROUP_EXISTS; Code.UNKNOWN_MEMBER for a node outside the catalog;
-        Code.UNREACHABLE if no majority of the members runs; Code.NO_SPACE.
+        Fails with Code.BACKUPS_EXIST if it would begin empty beside backups of its id; with the
+        error of the catalog's `backup_to` if that, or the backup, cannot be read;
+        Code.GROUP_EXISTS; Code.UNKNOWN_MEMBER for a node outside the catalog; Code.UNREACHABLE
+        if no majority of the members runs; Code.NO_SPACE.
 
         Args:
             group_id: Its id, which no other group of the cluster has, in the catalog or outside.
@@ -2179,12 +2180,17 @@ class Catalog(Handle):
                 or its range of keys. At most 4 KiB. They never change.
             machine_version: The version of its state machine from the first entry on. It rises
                 later, as that of any group: see `machine_version` in `GroupOptions`.
+            backup: The name of a backup in the catalog's `backup_to`, with whose state the group
+                begins. It may be of another group id. The group has at least the backup's
+                `machine_version`, and the backup's `data` if it is given none. Without a name, the
+                group begins empty.
         """
         spec = {
             "group_id": group_id,
             "members": members,
             "data": data,
             "machine_version": machine_version,
+            "backup": backup,
         }
         return submit("Catalog.create_group", timeout, self, spec)
 
@@ -2239,19 +2245,20 @@ def find_backup(
     archive: Storage,
     group_id: int,
     *,
-    before_index: int = 0,
+    before_seconds: int = 0,
     verify: bool = False,
     timeout: float | None = DEFAULT,
 ) -> records.Backup | None:
-    """Finds the newest backup of a group, if there is one. If the group was formed several
-    times, only the formation that was backed up last counts. Fails with Code.CORRUPTED, or as
-    the archive does. By default the call has no timeout.
+    """Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+    deleted do not count. Fails with Code.CORRUPTED, or as the archive does. By default the call
+    has no timeout.
 
     Args:
-        before_index: Considers only backups whose index is below this. 0 means no limit.
+        before_seconds: Considers only backups that were made no later than this, in seconds since
+            the Unix epoch. 0 means no limit.
         verify: Also reads the whole backup, and verifies the hash of each block.
     """
-    options = {"before_index": before_index, "verify": verify}
+    options = {"before_seconds": before_seconds, "verify": verify}
     return run("find_backup", timeout, archive, group_id, options)
 
 
@@ -2260,24 +2267,12 @@ def list_backups(archive: Storage, *, timeout: float | None = DEFAULT) -> record
     return run("list_backups", timeout, archive)
 
 
-def remove_backup(
-    archive: Storage,
-    group_id: int,
-    index: int,
-    *,
-    timeout: float | None = DEFAULT,
-) -> None:
-    """Removes the backup of a group at `index`, if it exists. Its blocks stay until
-    `prune_backups`. By default the call has no timeout.
+def remove_backups(archive: Storage, folder: str, *, timeout: float | None = DEFAULT) -> None:
+    """Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id
+    for all of its chains. Fails with Code.NOT_FOUND if there are none. By default the call has
+    no timeout.
     """
-    return run("remove_backup", timeout, archive, group_id, index)
-
-
-def prune_backups(archive: Storage, *, timeout: float | None = DEFAULT) -> int:
-    """Removes the blocks that no backup needs, and returns their number. Fails with Code.BUSY
-    while a backup is in progress. By default the call has no timeout.
-    """
-    return run("prune_backups", timeout, archive)
+    return run("remove_backups", timeout, archive, folder)
 
 
 _CLASSES = {

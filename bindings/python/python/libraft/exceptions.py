@@ -57,7 +57,8 @@ class OperationalError(Error, OSError):
     """A disk, a data directory, a storage or the network needs an operator. The message says
     what to do, and `outcome` whether the call may have taken effect. Codes: Code.IO,
     Code.CORRUPTED, Code.DIRECTORY_IN_USE, Code.WRONG_IDENTITY, Code.NEWER_FORMAT,
-    Code.PERMISSION_DENIED, Code.STORAGE_FAILED, Code.ADDRESS_IN_USE, Code.HANDSHAKE_REFUSED.
+    Code.PERMISSION_DENIED, Code.STORAGE_FAILED, Code.ADDRESS_IN_USE, Code.BACKUPS_EXIST,
+    Code.HANDSHAKE_REFUSED.
     """
 
 

@@ -70,9 +70,9 @@ class ProblemKind(str, enum.Enum):
     NOT_JOINED = "not_joined"
     """The group already exists, without this data directory."""
     FETCHING = "fetching"
-    """This node is copying the backup that `restore_from` names."""
+    """This node reads the archive, to find or copy the state with which the group begins."""
     BACKUP_UNAVAILABLE = "backup_unavailable"
-    """The backup that `restore_from` names cannot be used."""
+    """The group cannot begin, because its archive or its backup cannot be used."""
     NOT_ADDED = "not_added"
     """This node waits to be added to the group by its leader."""
     RETURNING = "returning"
@@ -81,6 +81,8 @@ class ProblemKind(str, enum.Enum):
     """The group has two histories."""
     SUPERSEDED = "superseded"
     """Another formation of the group has replaced this replica, which keeps its data."""
+    AWAITS_RESTORE = "awaits_restore"
+    """The group has backups, so it does not begin empty by itself."""
     NO_LEADER = "no_leader"
     """The group has no leader that this node knows."""
     STALLED = "stalled"
@@ -113,8 +115,8 @@ class ProblemKind(str, enum.Enum):
     """A callback of the previous state machine still runs, or has abandoned work."""
     CATALOG_STARTING = "catalog_starting"
     """The catalog has not started the groups of this node yet."""
-    UNADOPTED = "unadopted"
-    """The replica was recovered, and does not serve until the catalog has adopted it."""
+    GROUPS_LOST = "groups_lost"
+    """The catalog lists groups of which no replica has survived."""
     ID_IN_USE = "id_in_use"
     """The catalog has given this node the group, but the program has started that id itself."""
     NOT_GIVEN = "not_given"
@@ -259,6 +261,10 @@ class Code(enum.IntEnum):
     REMOVED = 307
     """This replica was removed from the group. If its node is added again, the replica resumes
     automatically.
+    """
+    BACKUPS_EXIST = 308
+    """The group would begin empty, although the catalog's archive has backups of its id. An
+    operator must restore it, or start it empty.
     """
     IO = 401
     """A file could not be read or written."""
@@ -558,12 +564,32 @@ class Backup:
     """The index of the last entry that the state includes."""
     term: int
     """The term of that entry."""
+    data: bytes
+    """The `data` with which a catalog has created the group."""
     bytes: int
     """The length of the state in bytes."""
     written_bytes: int
-    """Bytes of the state that were written because the archive did not have them yet. 0 if
-    nothing was applied since an earlier backup; `backup` then returns that backup.
+    """Bytes of the state that were written because its chain did not have them yet. 0 if nothing
+    was applied since an earlier backup; `backup` then returns that backup.
     """
+    name: str
+    """Identifies the backup in its archive."""
+    chain: str
+    """The folder of its chain: a full backup and its increments, which are removed together."""
+    cluster: str
+    """The name of the cluster."""
+    formation: str
+    """The formation of the group: see `GroupStatus`."""
+    generation: int
+    """The group's generation; 0 unless a catalog has created it."""
+    voters: int
+    """How many voters the group had."""
+    machine_version: int
+    """The version of the state machine."""
+    made_at_seconds: int
+    """When it was made, in seconds since the Unix epoch; 0 if unknown."""
+    is_deleted: bool
+    """Whether a catalog has deleted this generation of the group since."""
 
 
 @dataclass(frozen=True)
@@ -665,9 +691,7 @@ class GroupStatus:
     since the member became the leader. Only the leader knows it; on other members it is 0.
     """
     backup_failure: Error | None
-    """Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
-    knows it.
-    """
+    """Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it."""
     has_predecessor: bool
     """Whether this formation began with a restore or a recovery. An earlier formation may then
     have acknowledged entries that this one lacks. False until the replica knows its members.
@@ -728,27 +752,17 @@ class Member:
     """The member's problem, as a human-readable phrase that follows its name: "is behind". Empty
     if there is none. Only the leader knows it; on other members it is empty.
     """
-
-
-@dataclass(frozen=True)
-class ArchivedBackup:
-    """A backup and its origin."""
-
-    cluster: str
-    """The name of the cluster."""
-    formation: str
-    """The formation of the group: see `GroupStatus`."""
-    made_at_seconds: int
-    """When it was created, in seconds since the Unix epoch; 0 if unknown."""
-    backup: Backup
-    """Its group, index and size."""
+    awaits_vote: bool
+    """It is a learner that was a voter until the group was recovered. It gets its vote back once
+    it has the state, and so does its node if that returns with an empty data directory.
+    """
 
 
 @dataclass(frozen=True)
 class BackupList:
     """What an archive holds."""
 
-    backups: list[ArchivedBackup] = field(hash=False)
+    backups: list[Backup] = field(hash=False)
     """The backups of all formations, by group and oldest first."""
     problems: list[str] = field(hash=False)
     """One sentence for each manifest that cannot be read."""
@@ -918,3 +932,7 @@ class CatalogGroup:
     """Why the last attempt to settle has failed; empty if none has. It is repeated."""
     data: bytes
     """The `data` with which it was created."""
+    lost: bool
+    """Whether a recovery has found no replica with its state. It then has no members, until it
+    is created again from a backup, or deleted.
+    """

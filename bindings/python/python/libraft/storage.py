@@ -1,7 +1,7 @@
 """Storages: where snapshots and backups are kept.
 
-To keep them in a database or a bucket, derive a class from `Storage`, and pass an object of it to
-`Node.open` as `snapshot_storage`. `DirectoryStorage` is the ready-made one.
+`DirectoryStorage` and `libraft.s3.S3Storage` are ready-made. For another place, derive a class from
+`Storage`. Pass an object to a group as `backup_to`, or to `Node.open` as `snapshot_storage`.
 """
 
 import abc
@@ -63,7 +63,7 @@ class Storage(abc.ABC):
 
 
 class DirectoryStorage(Storage):
-    """Keeps each object as a file in a directory, which is created if it does not exist.
+    """Keeps each object as a file in a directory, which is created when it is first used.
 
     Leaves 32 MiB of the disk free.
     """

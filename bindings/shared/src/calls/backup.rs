@@ -3,16 +3,17 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use libraft::backup::{self, ArchivedBackup};
-use libraft::{Backup, Bytes, DirectoryStorage, GroupId, Index, Pending, Result};
+use libraft::backup::{self, Archive};
+use libraft::{Backup, Bytes, DirectoryStorage, GroupId, Pending, Result};
 
 use crate::thread::on_thread;
 
 /// Which backup to find.
 #[derive(Default)]
 pub struct FindOptions {
-    /// Considers only backups whose index is below this. 0 means no limit.
-    pub before_index: Index,
+    /// Considers only backups that were made no later than this, in seconds since the Unix epoch.
+    /// 0 means no limit.
+    pub before_seconds: u64,
     /// Also reads the whole backup, and verifies the hash of each block.
     pub verify: bool,
 }
@@ -20,21 +21,29 @@ pub struct FindOptions {
 /// What an archive holds.
 pub struct BackupList {
     /// The backups of all formations, by group and oldest first.
-    pub backups: Vec<ArchivedBackup>,
+    pub backups: Vec<Backup>,
     /// One sentence for each manifest that cannot be read.
     pub problems: Vec<String>,
 }
 
-/// Finds the newest backup of a group, if there is one. If the group was formed several times, only
-/// the formation that was backed up last counts. Fails with [`Code::Corrupted`], or as the archive
-/// does. By default the call has no timeout.
+/// Finds the newest backup of a group, if there is one. Those of a group that a catalog has deleted
+/// do not count. Fails with [`Code::Corrupted`], or as the archive does. By default the call has no
+/// timeout.
 pub fn find_backup(
     archive: Storage,
     group_id: GroupId,
     options: FindOptions,
 ) -> Pending<'static, Option<Backup>> {
-    let FindOptions { before_index, verify } = options;
-    archive.run(move |it| backup::find(it, group_id, before_index, verify)).without_effect()
+    let FindOptions { before_seconds, verify } = options;
+    let find = move |storage: &dyn libraft::Storage| {
+        let archive = Archive::new(storage);
+        let found = archive.newest(group_id, Some(before_seconds).filter(|it| *it > 0))?;
+        if let Some(backup) = found.as_ref().filter(|_| verify) {
+            archive.verify_backup(&backup.name)?;
+        }
+        Ok(found)
+    };
+    archive.run(find).without_effect()
 }
 
 /// Lists all backups in an archive. By default the call has no timeout.
@@ -51,16 +60,11 @@ pub fn list_backups(archive: Storage) -> Pending<'static, BackupList> {
     })
 }
 
-/// Removes the backup of a group at `index`, if it exists. Its blocks stay until `prune_backups`.
-/// By default the call has no timeout.
-pub fn remove_backup(archive: Storage, group_id: GroupId, index: Index) -> Pending<'static, ()> {
-    archive.run(move |archive| backup::remove(archive, group_id, index))
-}
-
-/// Removes the blocks that no backup needs, and returns their number. Fails with [`Code::Busy`]
-/// while a backup is in progress. By default the call has no timeout.
-pub fn prune_backups(archive: Storage) -> Pending<'static, u64> {
-    archive.run(|archive| backup::prune(archive, &mut |_, _| ()))
+/// Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for all
+/// of its chains. Fails with [`Code::NotFound`] if there are none. By default the call has no
+/// timeout.
+pub fn remove_backups(archive: Storage, folder: String) -> Pending<'static, ()> {
+    archive.run(move |storage| Archive::new(storage).remove(&folder))
 }
 
 /// A storage for snapshots or backups: the program's own, or a directory.
@@ -70,7 +74,7 @@ pub struct Storage {
 }
 
 impl Storage {
-    /// A storage in a directory, which is created if it does not exist.
+    /// A storage in a directory, which is created when it is first used.
     #[doc(hidden)]
     pub fn open_directory(directory: PathBuf) -> Result<Storage> {
         Ok(Storage { inner: Arc::new(DirectoryStorage::at(directory)?) })

@@ -31,10 +31,12 @@ impl Catalog {
         self.inner.wait_ready(WAIT_TIMEOUT)
     }
 
-    /// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
-    /// if that is a member. Members that are down start it when they return.
+    /// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
+    /// runs on this node if that is a member. Members that are down start it when they return.
     ///
-    /// Fails with [`Code::GroupExists`]; [`Code::UnknownMember`] for a node outside the catalog;
+    /// Fails with [`Code::BackupsExist`] if it would begin empty beside backups of its id; with
+    /// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
+    /// [`Code::GroupExists`]; [`Code::UnknownMember`] for a node outside the catalog;
     /// [`Code::Unreachable`] if no majority of the members runs; [`Code::NoSpace`].
     pub fn create_group(&self, spec: GroupSpec) -> Pending<'_, CatalogGroup> {
         self.inner.create_group(spec)

@@ -311,15 +311,10 @@ pub fn submit(name: &str, mut given: Arguments, call: Submission) -> Result<Canc
             let archive = given.next("archive")?;
             call.start(list_backups(archive), Value::from)
         }
-        "remove_backup" => {
+        "remove_backups" => {
             let archive = given.next("archive")?;
-            let group_id = given.next("group_id")?;
-            let index = given.next("index")?;
-            call.start(remove_backup(archive, group_id, index), |()| Value::Nothing)
-        }
-        "prune_backups" => {
-            let archive = given.next("archive")?;
-            call.start(prune_backups(archive), |it| Value::Number(it.into()))
+            let folder = given.next("folder")?;
+            call.start(remove_backups(archive, folder), |()| Value::Nothing)
         }
         "Runtime.open_node" => {
             let this: Runtime = given.next("this")?;

@@ -96,7 +96,6 @@ impl Options for libraft::GroupOptions {
         "snapshot_restore_timeout_ms",
         "priority",
         "restore_from",
-        "restore_index",
         "snapshot_interval_ms",
         "state_comparison_interval_ms",
         "snapshot_reuse_state",
@@ -128,7 +127,6 @@ impl Options for libraft::GroupOptions {
             "snapshot_restore_timeout_ms" => self.snapshot_restore_timeout_ms = option.read()?,
             "priority" => self.priority = option.read()?,
             "restore_from" => self.restore_from = option.read()?,
-            "restore_index" => self.restore_index = option.read()?,
             "snapshot_interval_ms" => self.snapshot_interval_ms = option.read()?,
             "state_comparison_interval_ms" => self.state_comparison_interval_ms = option.read()?,
             "snapshot_reuse_state" => self.snapshot_reuse_state = option.read()?,
@@ -195,11 +193,11 @@ impl FromArgument for crate::calls::ChangeOptions {
 }
 
 impl Options for crate::calls::FindOptions {
-    const NAMES: &[&str] = &["before_index", "verify"];
+    const NAMES: &[&str] = &["before_seconds", "verify"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
-            "before_index" => self.before_index = option.read()?,
+            "before_seconds" => self.before_seconds = option.read()?,
             "verify" => self.verify = option.read()?,
             _ => return Err(option.unknown_option()),
         }
@@ -377,7 +375,7 @@ impl FromArgument for libraft::store::LimitChanges {
 }
 
 impl Options for libraft::catalog::GroupSpec {
-    const NAMES: &[&str] = &["group_id", "members", "data", "machine_version"];
+    const NAMES: &[&str] = &["group_id", "members", "data", "machine_version", "backup"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
@@ -385,6 +383,7 @@ impl Options for libraft::catalog::GroupSpec {
             "members" => self.members = option.read()?,
             "data" => self.data = option.read()?,
             "machine_version" => self.machine_version = option.read()?,
+            "backup" => self.backup = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

@@ -112,8 +112,18 @@ impl From<libraft::backup::Backup> for Value {
             "group_id",
             "index",
             "term",
+            "data",
             "bytes",
             "written_bytes",
+            "name",
+            "chain",
+            "cluster",
+            "formation",
+            "generation",
+            "voters",
+            "machine_version",
+            "made_at_seconds",
+            "is_deleted",
         ]);
         Value::Record(
             &SHAPE,
@@ -121,8 +131,18 @@ impl From<libraft::backup::Backup> for Value {
                 Value::Id(value.group_id.into()),
                 Value::Id(value.index.into()),
                 Value::Id(value.term.into()),
+                Value::Bytes(value.data),
                 Value::Number(value.bytes.into()),
                 Value::Number(value.written_bytes.into()),
+                Value::Text(value.name),
+                Value::Text(value.chain),
+                Value::Text(value.cluster),
+                Value::Text(value.formation.to_string()),
+                Value::Number(value.generation.into()),
+                Value::Number(value.voters.into()),
+                Value::Number(value.machine_version.into()),
+                Value::Number(value.made_at_seconds.into()),
+                Value::Flag(value.is_deleted),
             ],
         )
     }
@@ -223,6 +243,7 @@ impl From<libraft::Member> for Value {
             "machine_version",
             "feature_level",
             "problem",
+            "awaits_vote",
         ]);
         Value::Record(
             &SHAPE,
@@ -242,26 +263,7 @@ impl From<libraft::Member> for Value {
                 Value::Number(value.machine_version.into()),
                 Value::Number(value.feature_level.into()),
                 Value::Text(value.problem),
-            ],
-        )
-    }
-}
-
-impl From<libraft::backup::ArchivedBackup> for Value {
-    fn from(value: libraft::backup::ArchivedBackup) -> Value {
-        const SHAPE: Shape = Shape::new(8, "ArchivedBackup").with_fields(&[
-            "cluster",
-            "formation",
-            "made_at_seconds",
-            "backup",
-        ]);
-        Value::Record(
-            &SHAPE,
-            vec![
-                Value::Text(value.cluster),
-                Value::Text(value.formation.to_string()),
-                Value::Number(value.made_at_seconds.into()),
-                Value::from(value.backup),
+                Value::Flag(value.awaits_vote),
             ],
         )
     }
@@ -269,7 +271,7 @@ impl From<libraft::backup::ArchivedBackup> for Value {
 
 impl From<crate::calls::BackupList> for Value {
     fn from(value: crate::calls::BackupList) -> Value {
-        const SHAPE: Shape = Shape::new(9, "BackupList").with_fields(&["backups", "problems"]);
+        const SHAPE: Shape = Shape::new(8, "BackupList").with_fields(&["backups", "problems"]);
         Value::Record(
             &SHAPE,
             vec![
@@ -282,7 +284,7 @@ impl From<crate::calls::BackupList> for Value {
 
 impl From<libraft::store::Item> for Value {
     fn from(value: libraft::store::Item) -> Value {
-        const SHAPE: Shape = Shape::new(10, "Item").with_fields(&[
+        const SHAPE: Shape = Shape::new(9, "Item").with_fields(&[
             "key",
             "value",
             "create_revision",
@@ -307,7 +309,7 @@ impl From<libraft::store::Item> for Value {
 impl From<libraft::store::Page> for Value {
     fn from(value: libraft::store::Page) -> Value {
         const SHAPE: Shape =
-            Shape::new(11, "Page").with_fields(&["items", "count", "more", "revision"]);
+            Shape::new(10, "Page").with_fields(&["items", "count", "more", "revision"]);
         Value::Record(
             &SHAPE,
             vec![
@@ -323,7 +325,7 @@ impl From<libraft::store::Page> for Value {
 impl From<crate::calls::TxnResult> for Value {
     fn from(value: crate::calls::TxnResult) -> Value {
         const SHAPE: Shape =
-            Shape::new(12, "TxnResult").with_fields(&["succeeded", "results", "revision"]);
+            Shape::new(11, "TxnResult").with_fields(&["succeeded", "results", "revision"]);
         Value::Record(
             &SHAPE,
             vec![
@@ -337,7 +339,7 @@ impl From<crate::calls::TxnResult> for Value {
 
 impl From<libraft::store::Event> for Value {
     fn from(value: libraft::store::Event) -> Value {
-        const SHAPE: Shape = Shape::new(13, "Event").with_fields(&["kind", "item", "previous"]);
+        const SHAPE: Shape = Shape::new(12, "Event").with_fields(&["kind", "item", "previous"]);
         Value::Record(
             &SHAPE,
             vec![
@@ -351,7 +353,7 @@ impl From<libraft::store::Event> for Value {
 
 impl From<libraft::store::Changes> for Value {
     fn from(value: libraft::store::Changes) -> Value {
-        const SHAPE: Shape = Shape::new(14, "Changes").with_fields(&["events", "revision"]);
+        const SHAPE: Shape = Shape::new(13, "Changes").with_fields(&["events", "revision"]);
         Value::Record(
             &SHAPE,
             vec![
@@ -365,7 +367,7 @@ impl From<libraft::store::Changes> for Value {
 impl From<libraft::store::LeaseInfo> for Value {
     fn from(value: libraft::store::LeaseInfo) -> Value {
         const SHAPE: Shape =
-            Shape::new(15, "LeaseInfo").with_fields(&["id", "ttl", "remaining", "keys"]);
+            Shape::new(14, "LeaseInfo").with_fields(&["id", "ttl", "remaining", "keys"]);
         Value::Record(
             &SHAPE,
             vec![
@@ -380,7 +382,7 @@ impl From<libraft::store::LeaseInfo> for Value {
 
 impl From<libraft::store::Limits> for Value {
     fn from(value: libraft::store::Limits) -> Value {
-        const SHAPE: Shape = Shape::new(16, "Limits").with_fields(&[
+        const SHAPE: Shape = Shape::new(15, "Limits").with_fields(&[
             "quota_bytes",
             "history_ms",
             "idempotency_window_ms",
@@ -402,7 +404,7 @@ impl From<libraft::store::Limits> for Value {
 
 impl From<libraft::store::StoreStatus> for Value {
     fn from(value: libraft::store::StoreStatus) -> Value {
-        const SHAPE: Shape = Shape::new(17, "StoreStatus").with_fields(&[
+        const SHAPE: Shape = Shape::new(16, "StoreStatus").with_fields(&[
             "revision",
             "compacted_revision",
             "applied_index",
@@ -436,7 +438,7 @@ impl From<libraft::store::StoreStatus> for Value {
 
 impl From<libraft::catalog::CatalogGroup> for Value {
     fn from(value: libraft::catalog::CatalogGroup) -> Value {
-        const SHAPE: Shape = Shape::new(18, "CatalogGroup").with_fields(&[
+        const SHAPE: Shape = Shape::new(17, "CatalogGroup").with_fields(&[
             "group_id",
             "generation",
             "members",
@@ -444,6 +446,7 @@ impl From<libraft::catalog::CatalogGroup> for Value {
             "settled",
             "problem",
             "data",
+            "lost",
         ]);
         Value::Record(
             &SHAPE,
@@ -455,6 +458,7 @@ impl From<libraft::catalog::CatalogGroup> for Value {
                 Value::Flag(value.settled),
                 Value::Text(value.problem),
                 Value::Bytes(value.data),
+                Value::Flag(value.lost),
             ],
         )
     }
@@ -465,131 +469,135 @@ impl From<libraft::ProblemKind> for Value {
         use libraft::ProblemKind;
         match value {
             ProblemKind::Unknown => Value::Record(
-                &const { Shape::new(19, "ProblemKind").constant("Unknown", 100) },
+                &const { Shape::new(18, "ProblemKind").constant("Unknown", 100) },
                 Vec::new(),
             ),
             ProblemKind::NodeFailed => Value::Record(
-                &const { Shape::new(20, "ProblemKind").constant("NodeFailed", 101) },
+                &const { Shape::new(19, "ProblemKind").constant("NodeFailed", 101) },
                 Vec::new(),
             ),
             ProblemKind::NodeClosed => Value::Record(
-                &const { Shape::new(21, "ProblemKind").constant("NodeClosed", 102) },
+                &const { Shape::new(20, "ProblemKind").constant("NodeClosed", 102) },
                 Vec::new(),
             ),
             ProblemKind::EventLoopStuck => Value::Record(
-                &const { Shape::new(22, "ProblemKind").constant("EventLoopStuck", 103) },
+                &const { Shape::new(21, "ProblemKind").constant("EventLoopStuck", 103) },
                 Vec::new(),
             ),
             ProblemKind::RolledBack => Value::Record(
-                &const { Shape::new(23, "ProblemKind").constant("RolledBack", 104) },
+                &const { Shape::new(22, "ProblemKind").constant("RolledBack", 104) },
                 Vec::new(),
             ),
             ProblemKind::NoGroups => Value::Record(
-                &const { Shape::new(24, "ProblemKind").constant("NoGroups", 105) },
+                &const { Shape::new(23, "ProblemKind").constant("NoGroups", 105) },
                 Vec::new(),
             ),
             ProblemKind::WorkFails => Value::Record(
-                &const { Shape::new(25, "ProblemKind").constant("WorkFails", 106) },
+                &const { Shape::new(24, "ProblemKind").constant("WorkFails", 106) },
                 Vec::new(),
             ),
             ProblemKind::JobHangs => Value::Record(
-                &const { Shape::new(26, "ProblemKind").constant("JobHangs", 107) },
+                &const { Shape::new(25, "ProblemKind").constant("JobHangs", 107) },
                 Vec::new(),
             ),
             ProblemKind::CertificateExpired => Value::Record(
-                &const { Shape::new(27, "ProblemKind").constant("CertificateExpired", 108) },
+                &const { Shape::new(26, "ProblemKind").constant("CertificateExpired", 108) },
                 Vec::new(),
             ),
             ProblemKind::LogFull => Value::Record(
-                &const { Shape::new(28, "ProblemKind").constant("LogFull", 201) },
+                &const { Shape::new(27, "ProblemKind").constant("LogFull", 201) },
                 Vec::new(),
             ),
             ProblemKind::DiskHangs => Value::Record(
-                &const { Shape::new(29, "ProblemKind").constant("DiskHangs", 202) },
+                &const { Shape::new(28, "ProblemKind").constant("DiskHangs", 202) },
                 Vec::new(),
             ),
             ProblemKind::LogBehind => Value::Record(
-                &const { Shape::new(30, "ProblemKind").constant("LogBehind", 203) },
+                &const { Shape::new(29, "ProblemKind").constant("LogBehind", 203) },
                 Vec::new(),
             ),
             ProblemKind::LogUnreadable => Value::Record(
-                &const { Shape::new(31, "ProblemKind").constant("LogUnreadable", 204) },
+                &const { Shape::new(30, "ProblemKind").constant("LogUnreadable", 204) },
                 Vec::new(),
             ),
             ProblemKind::SnapshotsUnavailable => Value::Record(
-                &const { Shape::new(32, "ProblemKind").constant("SnapshotsUnavailable", 205) },
+                &const { Shape::new(31, "ProblemKind").constant("SnapshotsUnavailable", 205) },
                 Vec::new(),
             ),
             ProblemKind::SnapshotLost => Value::Record(
-                &const { Shape::new(33, "ProblemKind").constant("SnapshotLost", 206) },
+                &const { Shape::new(32, "ProblemKind").constant("SnapshotLost", 206) },
                 Vec::new(),
             ),
             ProblemKind::SnapshotsFail => Value::Record(
-                &const { Shape::new(34, "ProblemKind").constant("SnapshotsFail", 207) },
+                &const { Shape::new(33, "ProblemKind").constant("SnapshotsFail", 207) },
                 Vec::new(),
             ),
             ProblemKind::SnapshotNotStored => Value::Record(
-                &const { Shape::new(35, "ProblemKind").constant("SnapshotNotStored", 208) },
+                &const { Shape::new(34, "ProblemKind").constant("SnapshotNotStored", 208) },
                 Vec::new(),
             ),
             ProblemKind::BackupsFail => Value::Record(
-                &const { Shape::new(36, "ProblemKind").constant("BackupsFail", 209) },
+                &const { Shape::new(35, "ProblemKind").constant("BackupsFail", 209) },
                 Vec::new(),
             ),
             ProblemKind::GroupFailed => Value::Record(
-                &const { Shape::new(37, "ProblemKind").constant("GroupFailed", 301) },
+                &const { Shape::new(36, "ProblemKind").constant("GroupFailed", 301) },
                 Vec::new(),
             ),
             ProblemKind::Removed => Value::Record(
-                &const { Shape::new(38, "ProblemKind").constant("Removed", 302) },
+                &const { Shape::new(37, "ProblemKind").constant("Removed", 302) },
                 Vec::new(),
             ),
             ProblemKind::GroupNotRunning => Value::Record(
-                &const { Shape::new(39, "ProblemKind").constant("GroupNotRunning", 303) },
+                &const { Shape::new(38, "ProblemKind").constant("GroupNotRunning", 303) },
                 Vec::new(),
             ),
             ProblemKind::Starting => Value::Record(
-                &const { Shape::new(40, "ProblemKind").constant("Starting", 304) },
+                &const { Shape::new(39, "ProblemKind").constant("Starting", 304) },
                 Vec::new(),
             ),
             ProblemKind::Stopping => Value::Record(
-                &const { Shape::new(41, "ProblemKind").constant("Stopping", 305) },
+                &const { Shape::new(40, "ProblemKind").constant("Stopping", 305) },
                 Vec::new(),
             ),
             ProblemKind::Forming => Value::Record(
-                &const { Shape::new(42, "ProblemKind").constant("Forming", 306) },
+                &const { Shape::new(41, "ProblemKind").constant("Forming", 306) },
                 Vec::new(),
             ),
             ProblemKind::FormationRefused => Value::Record(
-                &const { Shape::new(43, "ProblemKind").constant("FormationRefused", 307) },
+                &const { Shape::new(42, "ProblemKind").constant("FormationRefused", 307) },
                 Vec::new(),
             ),
             ProblemKind::NotJoined => Value::Record(
-                &const { Shape::new(44, "ProblemKind").constant("NotJoined", 308) },
+                &const { Shape::new(43, "ProblemKind").constant("NotJoined", 308) },
                 Vec::new(),
             ),
             ProblemKind::Fetching => Value::Record(
-                &const { Shape::new(45, "ProblemKind").constant("Fetching", 309) },
+                &const { Shape::new(44, "ProblemKind").constant("Fetching", 309) },
                 Vec::new(),
             ),
             ProblemKind::BackupUnavailable => Value::Record(
-                &const { Shape::new(46, "ProblemKind").constant("BackupUnavailable", 310) },
+                &const { Shape::new(45, "ProblemKind").constant("BackupUnavailable", 310) },
                 Vec::new(),
             ),
             ProblemKind::NotAdded => Value::Record(
-                &const { Shape::new(47, "ProblemKind").constant("NotAdded", 311) },
+                &const { Shape::new(46, "ProblemKind").constant("NotAdded", 311) },
                 Vec::new(),
             ),
             ProblemKind::Returning => Value::Record(
-                &const { Shape::new(48, "ProblemKind").constant("Returning", 312) },
+                &const { Shape::new(47, "ProblemKind").constant("Returning", 312) },
                 Vec::new(),
             ),
             ProblemKind::SecondGroup => Value::Record(
-                &const { Shape::new(49, "ProblemKind").constant("SecondGroup", 313) },
+                &const { Shape::new(48, "ProblemKind").constant("SecondGroup", 313) },
                 Vec::new(),
             ),
             ProblemKind::Superseded => Value::Record(
-                &const { Shape::new(50, "ProblemKind").constant("Superseded", 314) },
+                &const { Shape::new(49, "ProblemKind").constant("Superseded", 314) },
+                Vec::new(),
+            ),
+            ProblemKind::AwaitsRestore => Value::Record(
+                &const { Shape::new(50, "ProblemKind").constant("AwaitsRestore", 315) },
                 Vec::new(),
             ),
             ProblemKind::NoLeader => Value::Record(
@@ -656,8 +664,8 @@ impl From<libraft::ProblemKind> for Value {
                 &const { Shape::new(66, "ProblemKind").constant("CatalogStarting", 601) },
                 Vec::new(),
             ),
-            ProblemKind::Unadopted => Value::Record(
-                &const { Shape::new(67, "ProblemKind").constant("Unadopted", 602) },
+            ProblemKind::GroupsLost => Value::Record(
+                &const { Shape::new(67, "ProblemKind").constant("GroupsLost", 602) },
                 Vec::new(),
             ),
             ProblemKind::IdInUse => Value::Record(
@@ -857,123 +865,127 @@ impl From<libraft::Code> for Value {
                 &const { Shape::new(110, "Code").constant("Removed", 307) },
                 Vec::new(),
             ),
+            Code::BackupsExist => Value::Record(
+                &const { Shape::new(111, "Code").constant("BackupsExist", 308) },
+                Vec::new(),
+            ),
             Code::Io => {
-                Value::Record(&const { Shape::new(111, "Code").constant("Io", 401) }, Vec::new())
+                Value::Record(&const { Shape::new(112, "Code").constant("Io", 401) }, Vec::new())
             }
             Code::NoSpace => Value::Record(
-                &const { Shape::new(112, "Code").constant("NoSpace", 402) },
+                &const { Shape::new(113, "Code").constant("NoSpace", 402) },
                 Vec::new(),
             ),
             Code::Corrupted => Value::Record(
-                &const { Shape::new(113, "Code").constant("Corrupted", 403) },
+                &const { Shape::new(114, "Code").constant("Corrupted", 403) },
                 Vec::new(),
             ),
             Code::DirectoryInUse => Value::Record(
-                &const { Shape::new(114, "Code").constant("DirectoryInUse", 404) },
+                &const { Shape::new(115, "Code").constant("DirectoryInUse", 404) },
                 Vec::new(),
             ),
             Code::WrongIdentity => Value::Record(
-                &const { Shape::new(115, "Code").constant("WrongIdentity", 405) },
+                &const { Shape::new(116, "Code").constant("WrongIdentity", 405) },
                 Vec::new(),
             ),
             Code::NewerFormat => Value::Record(
-                &const { Shape::new(116, "Code").constant("NewerFormat", 406) },
+                &const { Shape::new(117, "Code").constant("NewerFormat", 406) },
                 Vec::new(),
             ),
             Code::PermissionDenied => Value::Record(
-                &const { Shape::new(117, "Code").constant("PermissionDenied", 407) },
+                &const { Shape::new(118, "Code").constant("PermissionDenied", 407) },
                 Vec::new(),
             ),
             Code::StorageFailed => Value::Record(
-                &const { Shape::new(118, "Code").constant("StorageFailed", 408) },
+                &const { Shape::new(119, "Code").constant("StorageFailed", 408) },
                 Vec::new(),
             ),
             Code::NotFound => Value::Record(
-                &const { Shape::new(119, "Code").constant("NotFound", 409) },
+                &const { Shape::new(120, "Code").constant("NotFound", 409) },
                 Vec::new(),
             ),
             Code::ResourceExhausted => Value::Record(
-                &const { Shape::new(120, "Code").constant("ResourceExhausted", 410) },
+                &const { Shape::new(121, "Code").constant("ResourceExhausted", 410) },
                 Vec::new(),
             ),
             Code::ApplyFailed => Value::Record(
-                &const { Shape::new(121, "Code").constant("ApplyFailed", 501) },
+                &const { Shape::new(122, "Code").constant("ApplyFailed", 501) },
                 Vec::new(),
             ),
             Code::OpenFailed => Value::Record(
-                &const { Shape::new(122, "Code").constant("OpenFailed", 502) },
+                &const { Shape::new(123, "Code").constant("OpenFailed", 502) },
                 Vec::new(),
             ),
             Code::MachineAhead => Value::Record(
-                &const { Shape::new(123, "Code").constant("MachineAhead", 503) },
+                &const { Shape::new(124, "Code").constant("MachineAhead", 503) },
                 Vec::new(),
             ),
             Code::SaveFailed => Value::Record(
-                &const { Shape::new(124, "Code").constant("SaveFailed", 504) },
+                &const { Shape::new(125, "Code").constant("SaveFailed", 504) },
                 Vec::new(),
             ),
             Code::RestoreFailed => Value::Record(
-                &const { Shape::new(125, "Code").constant("RestoreFailed", 505) },
+                &const { Shape::new(126, "Code").constant("RestoreFailed", 505) },
                 Vec::new(),
             ),
             Code::SyncFailed => Value::Record(
-                &const { Shape::new(126, "Code").constant("SyncFailed", 506) },
+                &const { Shape::new(127, "Code").constant("SyncFailed", 506) },
                 Vec::new(),
             ),
             Code::AddressInUse => Value::Record(
-                &const { Shape::new(127, "Code").constant("AddressInUse", 601) },
+                &const { Shape::new(128, "Code").constant("AddressInUse", 601) },
                 Vec::new(),
             ),
             Code::AddressInvalid => Value::Record(
-                &const { Shape::new(128, "Code").constant("AddressInvalid", 602) },
+                &const { Shape::new(129, "Code").constant("AddressInvalid", 602) },
                 Vec::new(),
             ),
             Code::Unreachable => Value::Record(
-                &const { Shape::new(129, "Code").constant("Unreachable", 603) },
+                &const { Shape::new(130, "Code").constant("Unreachable", 603) },
                 Vec::new(),
             ),
             Code::HandshakeRefused => Value::Record(
-                &const { Shape::new(130, "Code").constant("HandshakeRefused", 604) },
+                &const { Shape::new(131, "Code").constant("HandshakeRefused", 604) },
                 Vec::new(),
             ),
             Code::Closed => Value::Record(
-                &const { Shape::new(131, "Code").constant("Closed", 701) },
+                &const { Shape::new(132, "Code").constant("Closed", 701) },
                 Vec::new(),
             ),
             Code::Stopped => Value::Record(
-                &const { Shape::new(132, "Code").constant("Stopped", 702) },
+                &const { Shape::new(133, "Code").constant("Stopped", 702) },
                 Vec::new(),
             ),
             Code::Cancelled => Value::Record(
-                &const { Shape::new(133, "Code").constant("Cancelled", 703) },
+                &const { Shape::new(134, "Code").constant("Cancelled", 703) },
                 Vec::new(),
             ),
             Code::Compacted => Value::Record(
-                &const { Shape::new(134, "Code").constant("Compacted", 801) },
+                &const { Shape::new(135, "Code").constant("Compacted", 801) },
                 Vec::new(),
             ),
             Code::FutureRevision => Value::Record(
-                &const { Shape::new(135, "Code").constant("FutureRevision", 802) },
+                &const { Shape::new(136, "Code").constant("FutureRevision", 802) },
                 Vec::new(),
             ),
             Code::QuotaExceeded => Value::Record(
-                &const { Shape::new(136, "Code").constant("QuotaExceeded", 803) },
+                &const { Shape::new(137, "Code").constant("QuotaExceeded", 803) },
                 Vec::new(),
             ),
             Code::LeaseLost => Value::Record(
-                &const { Shape::new(137, "Code").constant("LeaseLost", 804) },
+                &const { Shape::new(138, "Code").constant("LeaseLost", 804) },
                 Vec::new(),
             ),
             Code::IdempotencyConflict => Value::Record(
-                &const { Shape::new(138, "Code").constant("IdempotencyConflict", 805) },
+                &const { Shape::new(139, "Code").constant("IdempotencyConflict", 805) },
                 Vec::new(),
             ),
             Code::Panicked => Value::Record(
-                &const { Shape::new(139, "Code").constant("Panicked", 901) },
+                &const { Shape::new(140, "Code").constant("Panicked", 901) },
                 Vec::new(),
             ),
             Code::Internal => Value::Record(
-                &const { Shape::new(140, "Code").constant("Internal", 902) },
+                &const { Shape::new(141, "Code").constant("Internal", 902) },
                 Vec::new(),
             ),
         }
@@ -986,11 +998,11 @@ impl From<libraft::GroupEvent> for Value {
         match value {
             GroupEvent::Role { role, term } => {
                 const SHAPE: Shape =
-                    Shape::new(141, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
+                    Shape::new(142, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
                 Value::Record(&SHAPE, vec![Value::from(role), Value::Id(term.into())])
             }
             GroupEvent::Leader { node_id, term } => {
-                const SHAPE: Shape = Shape::new(142, "GroupEvent")
+                const SHAPE: Shape = Shape::new(143, "GroupEvent")
                     .variant("Leader", 2)
                     .with_fields(&["node_id", "term"]);
                 Value::Record(
@@ -1003,27 +1015,27 @@ impl From<libraft::GroupEvent> for Value {
             }
             GroupEvent::Membership { index } => {
                 const SHAPE: Shape =
-                    Shape::new(143, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
+                    Shape::new(144, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::SnapshotTaken { index, bytes } => {
-                const SHAPE: Shape = Shape::new(144, "GroupEvent")
+                const SHAPE: Shape = Shape::new(145, "GroupEvent")
                     .variant("SnapshotTaken", 4)
                     .with_fields(&["index", "bytes"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into()), Value::Number(bytes.into())])
             }
             GroupEvent::SnapshotInstalled { index } => {
-                const SHAPE: Shape = Shape::new(145, "GroupEvent")
+                const SHAPE: Shape = Shape::new(146, "GroupEvent")
                     .variant("SnapshotInstalled", 5)
                     .with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::Failed => Value::Record(
-                &const { Shape::new(146, "GroupEvent").variant("Failed", 6) },
+                &const { Shape::new(147, "GroupEvent").variant("Failed", 6) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(147, "GroupEvent")
+                const SHAPE: Shape = Shape::new(148, "GroupEvent")
                     .variant("SnapshotSending", 7)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1037,7 +1049,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(148, "GroupEvent")
+                const SHAPE: Shape = Shape::new(149, "GroupEvent")
                     .variant("SnapshotReceiving", 8)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1051,11 +1063,11 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::Warning => Value::Record(
-                &const { Shape::new(149, "GroupEvent").variant("Warning", 9) },
+                &const { Shape::new(150, "GroupEvent").variant("Warning", 9) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(150, "GroupEvent")
+                const SHAPE: Shape = Shape::new(151, "GroupEvent")
                     .variant("SnapshotStalled", 10)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1069,7 +1081,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code } => {
-                const SHAPE: Shape = Shape::new(151, "GroupEvent")
+                const SHAPE: Shape = Shape::new(152, "GroupEvent")
                     .variant("SnapshotInterrupted", 11)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes", "code"]);
                 Value::Record(
@@ -1084,7 +1096,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::StateDiffers { node_id, index } => {
-                const SHAPE: Shape = Shape::new(152, "GroupEvent")
+                const SHAPE: Shape = Shape::new(153, "GroupEvent")
                     .variant("StateDiffers", 12)
                     .with_fields(&["node_id", "index"]);
                 Value::Record(&SHAPE, vec![Value::Id(node_id.into()), Value::Id(index.into())])
@@ -1099,20 +1111,20 @@ impl From<crate::calls::OperationResult> for Value {
         match value {
             OperationResult::Get { page } => {
                 const SHAPE: Shape =
-                    Shape::new(153, "OperationResult").variant("Get", 1).with_fields(&["page"]);
+                    Shape::new(154, "OperationResult").variant("Get", 1).with_fields(&["page"]);
                 Value::Record(&SHAPE, vec![Value::from(page)])
             }
             OperationResult::Put => Value::Record(
-                &const { Shape::new(154, "OperationResult").variant("Put", 2) },
+                &const { Shape::new(155, "OperationResult").variant("Put", 2) },
                 Vec::new(),
             ),
             OperationResult::Delete { count } => {
                 const SHAPE: Shape =
-                    Shape::new(155, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
+                    Shape::new(156, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
                 Value::Record(&SHAPE, vec![Value::Number(count.into())])
             }
             OperationResult::Increment { value } => {
-                const SHAPE: Shape = Shape::new(156, "OperationResult")
+                const SHAPE: Shape = Shape::new(157, "OperationResult")
                     .variant("Increment", 4)
                     .with_fields(&["value"]);
                 Value::Record(&SHAPE, vec![Value::Id(value.into())])
@@ -1126,11 +1138,11 @@ impl From<libraft::store::EventKind> for Value {
         use libraft::store::EventKind;
         match value {
             EventKind::Put => Value::Record(
-                &const { Shape::new(157, "EventKind").constant("Put", 1) },
+                &const { Shape::new(158, "EventKind").constant("Put", 1) },
                 Vec::new(),
             ),
             EventKind::Delete => Value::Record(
-                &const { Shape::new(158, "EventKind").constant("Delete", 2) },
+                &const { Shape::new(159, "EventKind").constant("Delete", 2) },
                 Vec::new(),
             ),
         }
@@ -1142,15 +1154,15 @@ impl From<libraft::Outcome> for Value {
         use libraft::Outcome;
         match value {
             Outcome::Applied => Value::Record(
-                &const { Shape::new(159, "Outcome").constant("Applied", 0) },
+                &const { Shape::new(160, "Outcome").constant("Applied", 0) },
                 Vec::new(),
             ),
             Outcome::Rejected => Value::Record(
-                &const { Shape::new(160, "Outcome").constant("Rejected", 1) },
+                &const { Shape::new(161, "Outcome").constant("Rejected", 1) },
                 Vec::new(),
             ),
             Outcome::Unknown => Value::Record(
-                &const { Shape::new(161, "Outcome").constant("Unknown", 2) },
+                &const { Shape::new(162, "Outcome").constant("Unknown", 2) },
                 Vec::new(),
             ),
         }

@@ -1,19 +1,25 @@
 //! What a node does for each request. A process of its host may ask for anything; another node only
-//! for a command to a group that it is a member of, and that this node leads.
+//! for a command to a group that it is a member of, and that this node leads, or for a
+//! [`NodeCommand`].
 
 use std::fmt::Debug;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_channel::oneshot;
 
-use super::forwarding::{forward, leads, VIEW_TIMEOUT};
-use super::messages::{Answer, GroupCommand, GroupView, Request, Summary};
+use super::forwarding::{forward, forward_to_node, leads, VIEW_TIMEOUT};
+use super::messages::{
+    Answer, ArchiveCall, GroupCommand, GroupView, Hosted, HostedReplica, NodeCommand, Request,
+    Summary,
+};
 use crate::api::canceller::Canceller;
 use crate::api::group::Group;
 use crate::api::node::drain;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;
+use crate::backup::{Backup, ROOT};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
 use crate::diagnostics::printable::printable;
@@ -25,6 +31,7 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::{Completion, PeerIdentity};
 use crate::types::status::Member;
+use crate::types::storage::Storage;
 
 /// How many problems a summary has.
 const PROBLEMS_MAX: usize = 64;
@@ -84,6 +91,12 @@ impl Context {
                 Origin::Socket(_) => self.ask_leader(group_id, command).await,
                 Origin::Peer(peer) => self.serve_member(peer, group_id, command).await,
             },
+            Request::ToNode { node_id, command, .. } if node_id == node.identity().node_id => {
+                match command {
+                    NodeCommand::Hosted => Ok(Answer::Hosted(hosted(node))),
+                    NodeCommand::Backup(group_id) => self.back_up(group_id, None).await,
+                }
+            }
             _ if self.origin.is_peer() => {
                 Err(Error::rejected(Code::PermissionDenied, "another node may not ask for this"))
             }
@@ -117,12 +130,19 @@ impl Context {
             Request::Drain(timeout) => drain(node.clone(), timeout).await.map(done),
             Request::Undrain => node.command(Command::Drain { is_drained: false }).map(done),
             Request::Snapshot(group_id) => self.group(group_id)?.take_snapshot().await.map(entry),
-            Request::Backup { group_id, directory } => {
-                let group = self.group(group_id)?;
-                let open =
-                    || DirectoryStorage::open(Arc::new(FileSystem::new(directory.into())), 0);
-                let archive = self.scheduler.spawn_blocking(open).await?;
-                group.backup(Arc::new(archive)).await.map(Answer::Backup)
+            Request::Backup { group_id, directory } => self.back_up(group_id, directory).await,
+            Request::ToNode { node_id, ref address, .. } => {
+                forward_to_node(node, (node_id, address), &request).await
+            }
+            Request::Archive { group_id, call } => {
+                let group = group_id.and_then(|it| node.group(it));
+                let own = group.and_then(|group| group.options.backup_to.clone());
+                let archive = match (own.or_else(|| node.handlers().catalog_archive()), group_id) {
+                    (None, Some(group_id)) => self.backup_to(group_id),
+                    (archive, _) => archive.ok_or_else(no_archive),
+                };
+                let archive = node.archive(archive?);
+                self.scheduler.spawn_blocking(move || call_archive(&*archive, call)).await
             }
             Request::Change { group_id, steps } => {
                 let group = self.group(group_id)?;
@@ -130,6 +150,38 @@ impl Context {
                 let (change, canceller) = group.change_for_operator(steps).cancellable();
                 let _wanted = WantedChange(canceller);
                 change.await.map(entry)
+            }
+            Request::Restorable { group_id, backup, before_seconds } => {
+                self.restorable(group_id, backup, before_seconds).await.map(Answer::Backup)
+            }
+            Request::Begin { group_id, backup } => self.begin(group_id, backup).await.map(done),
+        }
+    }
+
+    async fn restorable(
+        &self,
+        group_id: GroupId,
+        name: Option<String>,
+        before_seconds: Option<u64>,
+    ) -> Result<Backup> {
+        let (node, group) = (self.node.clone(), self.handle(group_id)?);
+        let find = move || node.archives_of(&group).find(name.as_deref(), before_seconds);
+        self.scheduler.spawn_blocking(find).await
+    }
+
+    async fn begin(&self, group_id: GroupId, backup: Option<String>) -> Result<()> {
+        let group = self.group(group_id)?;
+        self.log_change(group_id, &("begin with", &backup));
+        let name = match backup {
+            None => String::new(),
+            name => self.restorable(group_id, name, None).await?.name,
+        };
+        group.begin_with(name).await?;
+        // A large state takes any time to restore.
+        loop {
+            match group.read_index().await {
+                Err(error) if matches!(error.code, Code::Timeout | Code::NoLeader) => {}
+                read => return read.map(drop),
             }
         }
     }
@@ -144,6 +196,24 @@ impl Context {
 
     fn group(&self, group_id: GroupId) -> Result<Group> {
         Ok(Group::new(self.node.clone(), self.handle(group_id)?))
+    }
+
+    fn backup_to(&self, group_id: GroupId) -> Result<Arc<dyn Storage>> {
+        self.handle(group_id)?.options.backup_to.clone().ok_or_else(no_archive)
+    }
+
+    async fn back_up(&self, group_id: GroupId, directory: Option<String>) -> Result<Answer> {
+        if self.node.handlers().catalog() == Some(group_id) {
+            let message = "a catalog needs no backup: `raftctl backup --all` covers its groups";
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
+        let archive = match directory {
+            Some(path) => {
+                Arc::new(DirectoryStorage::open(Arc::new(FileSystem::new(path.into())), 0)?)
+            }
+            None => self.backup_to(group_id)?,
+        };
+        self.group(group_id)?.backup(archive).await.map(Answer::Backup)
     }
 
     async fn ask_leader(&self, group_id: GroupId, command: GroupCommand) -> Result<Answer> {
@@ -229,6 +299,40 @@ impl Drop for WantedChange {
     }
 }
 
+fn no_archive() -> Error {
+    let message = "the program sets no `backup_to`: set it, or name the directory of an archive";
+    Error::rejected(Code::InvalidArgument, message)
+}
+
+/// The storage may also hold snapshots, which are not the operator's to remove.
+fn call_archive(archive: &dyn Storage, call: ArchiveCall) -> Result<Answer> {
+    match call {
+        ArchiveCall::List(prefix) if prefix.starts_with(ROOT) => {
+            archive.list(&prefix).map(Answer::Names)
+        }
+        ArchiveCall::Get(name) if name.starts_with(ROOT) => {
+            let mut content = Vec::new();
+            Ok(Answer::Object(archive.get(&name, &mut content)?.then(|| content.into())))
+        }
+        ArchiveCall::Remove(name) if name.starts_with(ROOT) => {
+            archive.remove(&name).map(|()| Answer::Done {})
+        }
+        ArchiveCall::Sync => archive.sync().map(|()| Answer::Done {}),
+        _ => Err(Error::rejected(Code::InvalidArgument, "that is no object of an archive")),
+    }
+}
+
+fn hosted(node: &NodeHandle) -> Hosted {
+    let mut hosted = Hosted { replicas: Vec::new(), nodes: Default::default() };
+    for group in node.groups() {
+        let GroupView { status, members, generation, .. } = view(&group);
+        let (group_id, leads) = (group.options.group_id, leads(node, &status));
+        hosted.replicas.push(HostedReplica { group_id, generation, leads, ready: status.ready });
+        hosted.nodes.extend(members.into_iter().map(|member| (member.node_id, member.address)));
+    }
+    hosted
+}
+
 fn entry(Completion { index, term, .. }: Completion) -> Answer {
     Answer::Entry { index, term }
 }
@@ -238,7 +342,12 @@ fn shown(command: &dyn Debug) -> String {
 }
 
 fn view(group: &GroupHandle) -> GroupView {
-    GroupView { status: group.status(), members: group.members(), generation: group.generation() }
+    GroupView {
+        status: group.status(),
+        members: group.members(),
+        generation: group.generation(),
+        backup_interval_ms: group.metrics.backup_interval_ms.load(Ordering::Relaxed),
+    }
 }
 
 fn summary(node: &NodeHandle) -> Summary {

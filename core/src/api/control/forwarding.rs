@@ -1,5 +1,6 @@
 //! Forwards a command to the leader of its group. A leader that cannot be reached or no longer
-//! leads has done nothing, so the command then waits for the next one.
+//! leads has done nothing, so the command then waits for the next one. A command for a named node
+//! gets one attempt.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -12,17 +13,17 @@ use crate::api::scheduler::Scheduler;
 use crate::runtime::{Command, NodeHandle};
 use crate::transport::DialRequest;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
-use crate::types::ids::{Term, Uuid};
+use crate::types::ids::{NodeId, Term, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::status::{GroupStatus, Role};
 use crate::wire::Intent;
 
-/// The longest answer of a leader is the view of one group.
+/// The longest answer of another node is the view of one group, or the ids of all.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// How long a node waits for its leader's view of a group, before it shows its own.
 pub(super) const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the leader may take to accept a connection, or to answer a ping.
-const LEADER_SILENCE_MAX: Duration = Duration::from_secs(10);
+/// How long another node may take to accept a connection, or to answer a ping.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Has the leader answer. Returns `None` if this node is to answer itself.
 pub(super) async fn forward(
@@ -39,6 +40,35 @@ pub(super) async fn forward(
         GroupCommand::View => Ok(forwarder.view(leader, status.term).await),
         _ => forwarder.change(leader.clone(), status.term).await,
     }
+}
+
+/// Has the node at an address answer.
+pub(super) async fn forward_to_node(
+    node: &NodeHandle,
+    (node_id, address): (NodeId, &str),
+    request: &Request,
+) -> Result<Answer> {
+    node.timers().start()?;
+    let scheduler = Scheduler::of(node.timers().clone());
+    let answer = async {
+        let caller = dial(node, &scheduler, (node_id, address)).await?;
+        caller.ask(request, &scheduler, SILENCE_MAX).await
+    };
+    let explain = |it: Error| Error { message: format!("node {node_id}: {}", it.message), ..it };
+    answer.await.map_err(explain)
+}
+
+async fn dial(
+    node: &NodeHandle,
+    scheduler: &Scheduler,
+    (node_id, address): (NodeId, &str),
+) -> Result<Caller> {
+    let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
+    let dial = DialRequest::new(expected, Intent::Control, vec![address.to_string()]);
+    node.command(Command::Dial(dial.clone()))?;
+    let late = expire(scheduler, SILENCE_MAX, dial.timed_out());
+    let (stream, _) = first(poll_fn(|context| dial.poll_result(context)), late).await?;
+    Caller::new(node.control().poller(), stream, ANSWER_BYTES_MAX)
 }
 
 /// A leader whose state machine has failed has the role `Stopped`.
@@ -95,7 +125,7 @@ impl Forwarder<'_> {
     }
 
     async fn ask(&self, caller: &Caller, Leader { node_id, .. }: &Leader) -> Result<Answer> {
-        caller.ask(&self.request, &self.scheduler, LEADER_SILENCE_MAX).await.map_err(|error| {
+        caller.ask(&self.request, &self.scheduler, SILENCE_MAX).await.map_err(|error| {
             if (error.code, error.outcome) != (Code::Unreachable, Outcome::Unknown) {
                 return error;
             }
@@ -109,9 +139,6 @@ impl Forwarder<'_> {
 
     /// Dials the leader of `term`, until a later one is known.
     async fn dial(&self, Leader { node_id, address }: &Leader, term: Term) -> Result<Caller> {
-        let expected = PeerIdentity { node_id: *node_id, incarnation: Uuid::NIL };
-        let dial = DialRequest::new(expected, Intent::Control, vec![address.clone()]);
-        self.node.command(Command::Dial(dial.clone()))?;
         let superseded = async {
             loop {
                 self.next_tick().await?;
@@ -121,13 +148,11 @@ impl Forwarder<'_> {
                 }
             }
         };
-        let late = expire(&self.scheduler, LEADER_SILENCE_MAX, dial.timed_out());
-        let dialed = first(poll_fn(|context| dial.poll_result(context)), first(superseded, late));
-        let (stream, _) = dialed.await.map_err(|error| Error {
+        let dialed = first(dial(self.node, &self.scheduler, (*node_id, address)), superseded);
+        dialed.await.map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {error}"),
             ..error
-        })?;
-        Caller::new(self.node.control().poller(), stream, ANSWER_BYTES_MAX)
+        })
     }
 
     async fn next_tick(&self) -> Result<()> {

@@ -3,6 +3,7 @@
 //! Nodes of different versions exchange them. So add variants at the end, and give a request a new
 //! variant when it or its answer changes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -53,16 +54,60 @@ pub enum Request {
     Undrain,
     /// `Entry`: the last one in the snapshot.
     Snapshot(GroupId),
-    /// `Backup`. The directory is on the node's host.
+    /// `Backup`. The directory is on the node's host. Without one, it goes to `backup_to`.
     Backup {
         group_id: GroupId,
-        directory: String,
+        directory: Option<String>,
     },
     /// `Entry`: the one that has changed the members. It goes on while a new voter catches up.
     Change {
         group_id: GroupId,
         steps: Vec<Change>,
     },
+    /// `Backup`: the one with which a group without a catalog could begin. It is the one with this
+    /// name, or else the newest up to this Unix time.
+    Restorable {
+        group_id: GroupId,
+        backup: Option<String>,
+        before_seconds: Option<u64>,
+    },
+    /// Lets a group that has not formed begin with the backup of this name, or empty. Waits until
+    /// the group serves. The choice stands if the request is cancelled.
+    Begin {
+        group_id: GroupId,
+        backup: Option<String>,
+    },
+    /// A node with another id forwards this to the address.
+    ToNode {
+        node_id: NodeId,
+        address: String,
+        command: NodeCommand,
+    },
+    /// A call of the group's `backup_to`. If no such group runs here, of the catalog's.
+    Archive {
+        group_id: Option<GroupId>,
+        call: ArchiveCall,
+    },
+}
+
+/// What a node does for any node of its cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum NodeCommand {
+    /// `Hosted`.
+    Hosted,
+    /// `Backup`, to the group's `backup_to`.
+    Backup(GroupId),
+}
+
+/// A method of a [`Storage`](crate::Storage), for a name under `backups/`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum ArchiveCall {
+    /// `Names`.
+    List(String),
+    /// `Object`.
+    Get(String),
+    Remove(String),
+    Sync,
 }
 
 /// What the leader of a group does for its members, and for no other node.
@@ -88,6 +133,9 @@ pub enum Answer {
     Metrics(String),
     Events(Vec<PastEvent>),
     Backup(Backup),
+    Names(Vec<String>),
+    Object(Option<Bytes>),
+    Hosted(Hosted),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -96,6 +144,24 @@ pub struct GroupView {
     pub members: Vec<Member>,
     /// 0 unless a catalog has started the group.
     pub generation: Generation,
+    /// 0 unless the group has a schedule of backups.
+    pub backup_interval_ms: u64,
+}
+
+/// Enough to find all groups of a cluster. It does not tell who is a member of which.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Hosted {
+    pub replicas: Vec<HostedReplica>,
+    /// The nodes that are members of any of these groups, and their addresses.
+    pub nodes: BTreeMap<NodeId, String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HostedReplica {
+    pub group_id: GroupId,
+    pub generation: Generation,
+    pub leads: bool,
+    pub ready: bool,
 }
 
 /// A node in a bounded space: its lists are cut, and the counts tell their whole lengths.

@@ -8,7 +8,7 @@
 //! | `session.rs` | the clients that programs and `raftctl` hold |
 //! | `server.rs` | the node's end of a connection |
 //! | `answers.rs` | what the node does for each request, and who may ask for it |
-//! | `forwarding.rs` | passes a command on to the leader of its group |
+//! | `forwarding.rs` | passes a command on to the leader of its group, or to a named node |
 //! | `caller.rs` | the asking end of a connection |
 //! | `messages.rs` | the requests and answers |
 //! | `link.rs` | messages in frames, on any [`Stream`](crate::os::stream::Stream) |
@@ -24,6 +24,9 @@ mod server;
 mod session;
 
 pub(super) use answers::answer_locally;
-pub use messages::{Answer, GroupCommand, GroupView, Request, Summary};
+pub use messages::{
+    Answer, ArchiveCall, GroupCommand, GroupView, Hosted, HostedReplica, NodeCommand, Request,
+    Summary,
+};
 pub(super) use server::serve;
 pub use session::{ControlClient, Session};

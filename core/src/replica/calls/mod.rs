@@ -116,14 +116,7 @@ impl<C> Calls<C> {
         }
     }
 
-    pub fn read(&mut self, cx: &Context<C>, call: C, deadline: Tick) {
-        match cx.is_current() {
-            true => self.reads.add(call, deadline),
-            false => self.reads.hold(call, deadline),
-        }
-    }
-
-    pub fn check_fitness(&mut self, call: C, deadline: Tick) {
+    pub fn read(&mut self, call: C, deadline: Tick) {
         self.reads.add(call, deadline);
     }
 

@@ -67,9 +67,7 @@ impl<C> CallHandler<'_, C> {
     /// formation acts for the group.
     fn may_dispatch_own(&self) -> bool {
         let proposals = &self.calls.proposals;
-        proposals.has_queued()
-            && !proposals.has_terms_below(self.consensus.term())
-            && self.cx.is_current()
+        proposals.has_queued() && !proposals.has_terms_below(self.consensus.term())
     }
 
     fn is_disk_full(&self) -> bool {
@@ -316,9 +314,6 @@ impl<C> CallHandler<'_, C> {
     /// Requests the read indexes that are due, from raft-rs or from the leader.
     pub fn request_reads(&mut self) {
         let (consensus, reads) = (&mut *self.consensus, &mut self.calls.reads);
-        if self.cx.is_current() {
-            reads.release();
-        }
         let can_ask = || {
             consensus.leader() != RaftId::NONE
                 && (!consensus.leads() || consensus.can_give_read_index())

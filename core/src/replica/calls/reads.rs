@@ -41,8 +41,6 @@ enum State {
 pub struct Reads<C> {
     /// The boot counter in the ids of this replica's reads.
     boot: u64,
-    /// Reads that wait until this replica's formation is the current one.
-    held: Vec<Read<C>>,
     /// Reads that are not part of a batch yet.
     fresh: Vec<Read<C>>,
     batches: VecDeque<Batch<C>>,
@@ -57,7 +55,6 @@ impl<C> Reads<C> {
     pub fn new(options: &ReplicaOptions) -> Reads<C> {
         Reads {
             boot: if is_on(Bug::ReuseReadIds) { 0 } else { options.boot_counter },
-            held: Vec::new(),
             fresh: Vec::new(),
             batches: VecDeque::new(),
             next_sequence: options.first_sequence,
@@ -81,26 +78,9 @@ impl<C> Reads<C> {
     }
 
     pub fn add(&mut self, completion: C, deadline: u64) {
-        let read = self.count_in(completion, deadline);
-        self.fresh.push(read);
-    }
-
-    /// Like `add`, but no read index is requested before [`Reads::release`].
-    pub fn hold(&mut self, completion: C, deadline: u64) {
-        let read = self.count_in(completion, deadline);
-        self.held.push(read);
-    }
-
-    pub fn release(&mut self) {
-        if !self.held.is_empty() {
-            self.fresh.extend(std::mem::take(&mut self.held));
-        }
-    }
-
-    fn count_in(&mut self, completion: C, deadline: u64) -> Read<C> {
         self.count += 1;
         self.deadline_min = self.deadline_min.min(deadline);
-        Read { completion, deadline }
+        self.fresh.push(Read { completion, deadline });
     }
 
     /// Whether a read index must be requested at tick `now`.
@@ -192,7 +172,7 @@ impl<C> Reads<C> {
             }
         }
         let open = || self.batches.iter().map(|batch| batch.reads.len()).sum::<usize>();
-        let unbatched = self.held.len() + self.fresh.len();
+        let unbatched = self.fresh.len();
         debug_assert_eq!(self.count, (unbatched + open()) as u64, "a read was lost");
         true
     }
@@ -222,7 +202,6 @@ impl<C> Reads<C> {
                 }
             }
         };
-        keep(&mut self.held);
         keep(&mut self.fresh);
         self.batches.iter_mut().for_each(|batch| keep(&mut batch.reads));
         self.batches.retain(|batch| !batch.reads.is_empty());
@@ -233,7 +212,7 @@ impl<C> Reads<C> {
     /// Rejects all reads when the replica stops.
     pub fn reject_all(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
         let batches = self.batches.drain(..).flat_map(|batch| batch.reads);
-        for read in batches.chain(self.fresh.drain(..)).chain(self.held.drain(..)) {
+        for read in batches.chain(self.fresh.drain(..)) {
             done.push((read.completion, Err(error())));
         }
         self.count = 0;

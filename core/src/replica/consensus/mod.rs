@@ -4,6 +4,7 @@
 //! method that reaches into the internals of raft-rs says which behaviour it works around.
 
 mod commit_updates;
+mod elections;
 mod entry_cache;
 mod flow;
 mod logger;
@@ -17,6 +18,7 @@ use raft::eraftpb::{self, Entry, EntryType, Message, MessageType};
 use raft::{Config, ProgressState, RawNode, ReadState, SnapshotStatus, StateRole};
 
 use self::commit_updates::CommitUpdates;
+use self::elections::Reason;
 use self::flow::Flow;
 use self::read_failures::ReadFailures;
 pub use self::ready::Output;
@@ -51,6 +53,7 @@ pub struct Consensus {
     /// The state for which `election_timeout_ticks` was drawn; `None` before the first draw.
     settled: Option<Leadership>,
     election_timeout_ticks: u64,
+    election_reason: Reason,
 }
 
 /// A replica's role, its term, and the leader that it knows in that term.
@@ -92,6 +95,7 @@ impl Consensus {
             read_failures: ReadFailures::default(),
             settled: None,
             election_timeout_ticks: 0,
+            election_reason: Reason::Started,
         })
     }
 
@@ -233,7 +237,9 @@ impl Consensus {
             StateRole::Follower => Role::Learner,
         };
         let leadership = Leadership { role, term: raft.term, leader: RaftId::new(raft.leader_id) };
-        if self.settled.replace(leadership) != Some(leadership) {
+        let before = self.settled.replace(leadership);
+        if before != Some(leadership) {
+            self.election_reason.observe(self.group_id, before, leadership);
             self.election_timeout_ticks = clock.draw_election_timeout();
             self.note_awaited_entries();
         }
@@ -297,8 +303,13 @@ impl Consensus {
 
     /// Steps a message that has passed [`Consensus::validate`].
     pub fn step(&mut self, message: Message) {
+        let is_offer =
+            message.get_msg_type() == MessageType::MsgTimeoutNow && self.leader() != RaftId::NONE;
         if let Err(error) = self.node.step(message) {
             tracing::debug!(group = self.group_id, "raft rejected a message: {error}");
+        }
+        if is_offer && self.node.raft.state != StateRole::Follower {
+            self.election_reason = Reason::HandedOver;
         }
     }
 
@@ -325,10 +336,12 @@ impl Consensus {
         }
     }
 
-    /// raft-rs ignores requests for votes while it knows a leader that it has heard recently.
+    /// The leader's process is gone. raft-rs ignores requests for votes while it knows a leader
+    /// that it has heard recently.
     pub fn forget_leader(&mut self) {
         if !self.leads() {
             self.node.raft.leader_id = raft::INVALID_ID;
+            self.election_reason = Reason::LeaderGone;
         }
     }
 
@@ -372,6 +385,15 @@ impl Consensus {
     pub fn report_snapshot(&mut self, to: RaftId, succeeded: bool) {
         let status = if succeeded { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
         self.node.report_snapshot(to.raw(), status);
+    }
+
+    /// Stops searching for the end of the log of a member that has none. Returns whether it is due
+    /// to get a snapshot from this leader.
+    pub fn note_empty_log(&mut self, member: RaftId) -> bool {
+        let leads = self.leads();
+        let progress = self.node.raft.mut_prs().get_mut(member.raw());
+        let probed = progress.filter(|it| it.state == ProgressState::Probe && it.matched == 0);
+        probed.filter(|_| leads).map(|progress| progress.next_idx = 1).is_some()
     }
 
     /// Treats the stored snapshot as sent to a member whose log is empty, and returns it. raft-rs

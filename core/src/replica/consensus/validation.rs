@@ -57,8 +57,7 @@ impl Consensus {
 
     /// Checks a snapshot whose sender is in `term`.
     pub fn validate_snapshot(&self, term: Term, snapshot: &SnapshotMeta) -> Check {
-        let is_in_range = |number: &u64| (1..NUMBER_LIMIT).contains(number);
-        if ![snapshot.index, snapshot.term, term].iter().all(is_in_range) || snapshot.term > term {
+        if !snapshot.is_in_range(term) {
             return Err("a snapshot's index or term is out of range");
         }
         self.check_term(term)

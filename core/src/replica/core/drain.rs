@@ -24,7 +24,10 @@ impl<C> Replica<C> {
         if let Phase::Forming(forming) = &mut self.phase {
             forming.repeat(&mut self.cx);
             self.finish_forming()?;
+        } else if let Phase::Fetching(beginning) = &mut self.phase {
+            beginning.advance(&mut self.cx);
         }
+        self.complete_choice();
         while self.advance_consensus()? {}
         if !self.changes.is_empty() {
             self.with_reports(|cx, changes, reports, own| changes.complete(cx, reports, own));

@@ -3,6 +3,7 @@
 //! This file has its public interface and life cycle, `step.rs` its event handling, and `drain.rs`
 //! the order in which the parts then run.
 
+mod beginning;
 mod drain;
 mod step;
 
@@ -32,10 +33,11 @@ use super::snapshots::{SnapshotHandler, Snapshots};
 use super::start::{self, Found, Starter};
 use crate::deliberate::{is_on, Bug};
 use crate::log::{EntryReader, RecoveredGroup};
+use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
-use crate::types::message::{Envelope, PeerIdentity};
+use crate::types::message::{Choice, Envelope, PeerIdentity};
 use crate::types::problem::ProblemKind;
 use crate::types::status::{self, GroupStatus};
 
@@ -54,6 +56,8 @@ pub struct Replica<C> {
     snapshots: Snapshots<C>,
     calls: Calls<C>,
     health: Health<C>,
+    /// The call of an operator who has chosen how the group begins.
+    chosen: Option<(Choice, C)>,
 }
 
 impl<C> Replica<C> {
@@ -77,6 +81,7 @@ impl<C> Replica<C> {
             snapshots: Snapshots::new(options.first_sequence),
             calls: Calls::new(&options),
             health: Health::new(),
+            chosen: None,
             cx: Context::new(options),
         };
         match start::examine(&mut replica.cx, recovered)? {
@@ -247,11 +252,15 @@ impl<C> Replica<C> {
         self.calls.next_sequence().max(self.snapshots.next_sequence())
     }
 
-    /// Whether the driver must copy the backup that `restore_from` names into the snapshot store,
-    /// and then step [`Event::BackupFetched`]. Meanwhile a running group may add this node: its
-    /// directory may only have been emptied.
-    pub fn awaits_backup(&self) -> bool {
-        matches!(self.phase, Phase::Fetching(None))
+    /// Whether a recovery has made the state of this replica obsolete. The driver need not restore
+    /// its state machine from a stored snapshot.
+    pub fn awaits_successor(&self) -> bool {
+        self.cx.meta.awaits_successor()
+    }
+
+    /// The directories of which the driver must report a connection, by [`Event::Connected`].
+    pub fn awaited_nodes(&self) -> impl Iterator<Item = PeerIdentity> + '_ {
+        self.cx.meta.awaited.iter().map(Site::identity)
     }
 
     /// Takes the messages of the next drain that are ready, such as the acknowledgement of entries
@@ -429,7 +438,7 @@ impl<C> Replica<C> {
     fn enter_unformed(&mut self, unformed: Unformed) -> Result<()> {
         self.phase.enter(match unformed {
             Unformed::Waiting => Phase::Waiting,
-            Unformed::Fetching => Phase::Fetching(None),
+            Unformed::Fetching(beginning) => Phase::Fetching(beginning),
             Unformed::Forming(forming) => Phase::Forming(forming),
             Unformed::Founding(membership) => return self.begin_group(membership),
         });
@@ -553,7 +562,8 @@ impl<C> Replica<C> {
         // A member that has removed itself still waits for the confirmation of that change.
         self.changes.fail_all(&mut self.cx, error, self.phase.is_removed());
         self.health_handler().fail_transfer(error);
-        for call in self.snapshots.take_calls() {
+        let chosen = self.chosen.take().map(|(_, call)| call);
+        for call in self.snapshots.take_calls().into_iter().chain(chosen) {
             self.cx.outbox.fail(call, Error { outcome: Outcome::Unknown, ..error.clone() });
         }
     }

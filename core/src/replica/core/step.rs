@@ -12,11 +12,10 @@ use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::ProposalId;
 use crate::replica::data::event::Event;
 use crate::replica::data::membership::Membership;
-use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
-use crate::replica::health::Rivalry;
+use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::machine::{skipping, Opened};
 use crate::replica::members::removal::{self, Removal};
-use crate::replica::members::{formation, founding, Phase, Roster, Sender};
+use crate::replica::members::{formation, founding, succession, Phase, Roster, Sender};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
 use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage, Refusal};
@@ -57,12 +56,7 @@ impl<C> Replica<C> {
             Event::ReadIndex { completion, timeout_ticks } => {
                 if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
                     self.health_handler().restart_quiet_period();
-                    self.calls.read(&self.cx, call, self.cx.clock.deadline(timeout_ticks));
-                }
-            }
-            Event::CheckFitness { completion, timeout_ticks } => {
-                if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
-                    self.calls.check_fitness(call, self.cx.clock.deadline(timeout_ticks));
+                    self.calls.read(call, self.cx.clock.deadline(timeout_ticks));
                 }
             }
             Event::WaitForRoom { completion, timeout_ticks, wanted } => {
@@ -75,12 +69,12 @@ impl<C> Replica<C> {
                     self.with_changes(|changes| changes.request(request, call));
                 }
             }
+            Event::Begin { backup, completion } => self.begin_with(backup, completion),
             Event::SkipEntry { index, completion } => self.skip_entry(index, completion),
             Event::TransferLeadership { to, completion, timeout_ticks } => {
                 self.health_handler().request_transfer(to, completion, timeout_ticks);
             }
             Event::TakeSnapshot { completion } => self.request_snapshot(completion),
-            Event::Formations(formations) => self.cx.options.formations = Some(formations),
             Event::AnnounceCommit => {
                 self.phase.consensus_mut().into_iter().for_each(Consensus::announce_commit)
             }
@@ -153,9 +147,14 @@ impl<C> Replica<C> {
             Event::StreamPreparing => self.snapshots.preparation_mut().begin(self.cx.now()),
             Event::StreamPrepared => self.snapshots.preparation_mut().end(&self.cx.clock),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
-            Event::BackupFetched { result } => self.on_backup_fetched(result)?,
+            Event::Fetched { result } => self.on_fetched(result)?,
 
             // Connections.
+            Event::Connected { peer } => {
+                if succession::on_connected(&mut self.cx, &self.members, peer) {
+                    self.campaign();
+                }
+            }
             Event::Unreachable { node_id } => self.on_unreachable(node_id),
             Event::ConnectionLost { node_id } => self.on_connection_lost(node_id),
             Event::ConnectionRefused { node_id } => {
@@ -175,7 +174,6 @@ impl<C> Replica<C> {
     fn tick(&mut self, jitter: u64) {
         self.cx.clock.tick(jitter);
         self.expire_calls();
-        self.health_handler().note_leader();
         let (removal, has_calls) = (self.phase.removal(), !self.changes.is_empty());
         if self.diagnosis().roster().is_some_and(|r| removal::is_query_due(&r, removal, has_calls))
         {
@@ -241,7 +239,7 @@ impl<C> Replica<C> {
     }
 
     /// Returns the call if it has passed the check, and else fails it.
-    fn admit(&mut self, call: C, checked: Result<()>) -> Option<C> {
+    pub(super) fn admit(&mut self, call: C, checked: Result<()>) -> Option<C> {
         let Err(error) = checked else { return Some(call) };
         self.cx.outbox.fail(call, error);
         None
@@ -273,7 +271,7 @@ impl<C> Replica<C> {
     fn skip_entry(&mut self, index: Index, call: C) {
         let diagnosis = self.diagnosis();
         if let Some(result) = skipping::answer_repetition(self.members.membership(), index) {
-            // A replica that a recovery has stopped does not know what the group skips.
+            // A replica that has stopped, or was removed, does not know what the group skips.
             let stopped = diagnosis.check_in_service().err().filter(|_| !self.phase.is_running());
             let result = stopped.map_or(result, Err);
             let completion = result.map(|()| Completion { index, ..Completion::default() });
@@ -402,24 +400,6 @@ impl<C> Replica<C> {
         self.machine.lose_state(&self.cx, consensus, membership, error)
     }
 
-    fn on_backup_fetched(&mut self, result: Result<InitialState>) -> Result<()> {
-        match result {
-            _ if !self.awaits_backup() => {}
-            Ok(initial_state) => {
-                self.cx.options.initial_state = Some(initial_state.into());
-                let unformed = formation::start(&mut self.cx);
-                self.enter_unformed(unformed)?;
-            }
-            // No other node can take back the only initial member.
-            Err(error) if self.cx.options.group.initial_members.len() == 1 => return Err(error),
-            Err(error) => {
-                tracing::error!(group = self.cx.group_id(), "{error}");
-                self.phase.enter(Phase::Fetching(Some(error)));
-            }
-        }
-        Ok(())
-    }
-
     fn on_unreachable(&mut self, node_id: NodeId) {
         let Some(consensus) = self.phase.consensus_mut() else { return };
         for member in self.members.membership().of_node(node_id) {
@@ -454,15 +434,15 @@ impl<C> Replica<C> {
             _ if founding::is_foreign(&self.cx, formation) => {
                 self.cx.drop_message("it is of another generation of the group");
             }
+            _ if self.cx.meta.has_stepped_aside() && !is_stale => {
+                succession::on_message(&mut self.cx, peer, &envelope, self.machine.is_open());
+            }
             _ if is_rival && !matches!(body, PeerMessage::Refused { .. }) => {
                 self.health_handler().on_rival(peer, &envelope)?;
             }
             _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => self.cx.drop_stale_message(),
             PeerMessage::Refused { refusal, message } => {
                 self.on_refused(peer, &envelope, *refusal, message)?
-            }
-            _ if !self.cx.may_take_part_in(formation) => {
-                self.cx.drop_message("the catalog has not adopted its formation");
             }
             _ if has_started || self.start_for(peer, &envelope)? => {
                 self.on_member_message(peer, envelope)?
@@ -506,16 +486,10 @@ impl<C> Replica<C> {
             (envelope.from, reason.chars().take(REFUSAL_CHARS_MAX).collect::<String>());
         match (&mut self.phase, refusal) {
             (Phase::Forming(forming), Refusal::InitialMembersConflict | Refusal::FormedWithout) => {
-                forming.on_refused(&self.cx, peer, refusal, &reason)
-            }
-            (Phase::Running(_), Refusal::RecoveredWithout) => {
-                self.health_handler().on_recovered_without(peer.node_id)?
-            }
-            (Phase::Running(_), Refusal::SplitBrain) => {
-                self.health_handler().warn_of_rival(Rivalry::SplitBrain, &reason, Some(from))
+                forming.on_refused(&mut self.cx, peer, refusal, &reason)
             }
             (Phase::Running(_), Refusal::Divergence) => {
-                self.health_handler().warn_of_rival(Rivalry::Divergence, &reason, Some(from))
+                self.health_handler().warn_of_rival(&reason, Some(from))
             }
             (Phase::Running(_), Refusal::Forgotten) => {
                 self.with_changes(|changes| changes.on_member_forgotten(from))
@@ -660,6 +634,9 @@ impl<C> Replica<C> {
             ReadRefused { boot, sequence, .. } => {
                 self.with_calls(|calls| calls.on_read_refused(boot, sequence))
             }
+            StateWanted { index: succession::WITHOUT_LOG } => {
+                self.with_snapshots(|snapshots| snapshots.on_first_state_wanted(from));
+            }
             StateWanted { index } => {
                 let has_state = !self.diagnosis().impairment().is_some_and(Impairment::lacks_state);
                 let is_stuck = self.diagnosis().machine_stuck_since().is_some();
@@ -770,6 +747,9 @@ impl<C> Replica<C> {
         term: Term,
         snapshot: SnapshotMeta,
     ) -> Result<()> {
+        if self.awaits_successor() {
+            return self.join_successor((peer, from), term, snapshot);
+        }
         if self.machine.is_restoring() {
             // If the earlier snapshot cannot be restored until the next start, the leader would
             // resend this one forever.
@@ -782,6 +762,25 @@ impl<C> Replica<C> {
         if self.knows_sender(peer, from) {
             self.take_snapshot(from, term, snapshot)
                 .unwrap_or_else(|why| self.cx.drop_message(why));
+        }
+        Ok(())
+    }
+
+    /// The driver has checked that the snapshot is of the formation in the status.
+    fn join_successor(
+        &mut self,
+        sender: (PeerIdentity, RaftId),
+        term: Term,
+        snapshot: SnapshotMeta,
+    ) -> Result<()> {
+        let is_usable = matches!(self.phase, Phase::Waiting)
+            && self.machine.is_open()
+            && snapshot.is_in_range(term);
+        match succession::raft_id_in(&self.cx, &snapshot, sender)?.filter(|_| is_usable) {
+            Some(raft_id) => {
+                self.start(|starter| starter.join_successor(raft_id, term, snapshot))?
+            }
+            None => self.cx.drop_message("a snapshot is not one with which this replica can join"),
         }
         Ok(())
     }

@@ -296,9 +296,10 @@ fn apply(next: &mut Membership, step: &Change) -> Result<()> {
         ChangeKind::Promote => promote(next, step),
         ChangeKind::Demote => {
             let member = find(next, step)?;
-            if member.role() != ConfiguredRole::Voter {
+            if !member.has_voters_place() {
                 return Err(refuse(&format!("node {node_id} is not a voter")));
             }
+            member.awaits_vote = false;
             member.set_role(ConfiguredRole::Learner);
             Ok(())
         }
@@ -323,6 +324,7 @@ fn promote(next: &mut Membership, step: &Change) -> Result<()> {
         return Err(refuse(&format!("node {} is already a voter", step.node_id)));
     }
     member.set_role(ConfiguredRole::Voter);
+    member.awaits_vote = false;
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::log::Record;
+use crate::types::cancellation::Cancellation;
 use crate::types::error::Result;
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
@@ -29,6 +30,8 @@ pub struct Effects<C> {
     pub reads: Vec<(Index, Index, u64)>,
     /// Snapshots to be sent to a peer, answered by `SnapshotSent`.
     pub send_snapshots: Vec<SendSnapshot>,
+    /// What a new group needs from an archive, answered by `Fetched`.
+    pub fetch: Option<Fetch>,
     /// The complete list of the other members and their addresses, if it changed.
     pub peers: Option<Vec<(PeerIdentity, String)>>,
     /// Events for the listener of the group.
@@ -46,6 +49,7 @@ impl<C> Effects<C> {
             completions: Vec::new(),
             reads: Vec::new(),
             send_snapshots: Vec::new(),
+            fetch: None,
             peers: None,
             group_events: Vec::new(),
         }
@@ -58,6 +62,7 @@ impl<C> Effects<C> {
             && self.completions.is_empty()
             && self.reads.is_empty()
             && self.send_snapshots.is_empty()
+            && self.fetch.is_none()
             && self.peers.is_none()
             && self.group_events.is_empty()
     }
@@ -78,6 +83,9 @@ impl<C> Effects<C> {
         append(&mut self.reads, &mut other.reads);
         append(&mut self.send_snapshots, &mut other.send_snapshots);
         append(&mut self.group_events, &mut other.group_events);
+        if other.fetch.is_some() {
+            self.fetch = other.fetch.take();
+        }
         if other.peers.is_some() {
             self.peers = other.peers.take();
         }
@@ -127,6 +135,15 @@ pub struct SendSnapshot {
     pub peer: PeerIdentity,
     pub snapshot: Uuid,
     pub term: Term,
+}
+
+/// Asks for the state with which a new group begins.
+#[derive(Debug)]
+pub struct Fetch {
+    /// The name of the backup. Without one, `restore_from` and `backup_to` decide.
+    pub backup: Option<String>,
+    /// The answer is due even if it is cancelled, but may then be any error.
+    pub cancellation: Cancellation,
 }
 
 #[cfg(test)]

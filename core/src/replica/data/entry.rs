@@ -58,6 +58,12 @@ pub fn asks_for_comparison(entry: &Entry) -> bool {
     entry.entry_type == EntryType::EntryNormal && entry.data == COMPARE_STATES
 }
 
+/// The bytes that were proposed. `None` for an entry that no state machine applies.
+pub fn payload_of(entry: &Entry) -> Option<&[u8]> {
+    let (_, id_bytes) = ProposalId::read(&entry.data)?;
+    (entry.entry_type == EntryType::EntryNormal).then(|| &entry.data[id_bytes..])
+}
+
 /// A normal entry. raft-rs gives it its index and term.
 pub fn entry_of(data: Bytes) -> Entry {
     Entry { data, ..Entry::default() }

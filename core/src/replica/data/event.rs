@@ -7,11 +7,10 @@ use raft::eraftpb::MessageType::{MsgAppend, MsgAppendResponse};
 
 use super::entry::Payload;
 use super::held_log::LogPart;
-use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
+use super::snapshot::{Fetched, SnapshotMeta, SnapshotTaken};
 use crate::log::Admission;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
-use crate::types::charter::Formations;
 use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
@@ -39,13 +38,6 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
-    /// Like `ReadIndex`, but also in a formation that is not the current one.
-    CheckFitness {
-        completion: C,
-        timeout_ticks: u64,
-    },
-    /// The catalog has recorded an adoption, or the beginning or end of a challenge.
-    Formations(Formations),
     /// Completes once the group accepts proposals again and has room for `wanted`.
     WaitForRoom {
         completion: C,
@@ -63,10 +55,16 @@ pub enum Event<C> {
         index: Index,
         completion: C,
     },
-    /// The backup that [`crate::replica::Replica::awaits_backup`] waits for is in the snapshot
-    /// store, or could not be fetched.
-    BackupFetched {
-        result: Result<InitialState>,
+    /// An operator has chosen how a group begins that has not formed: with the backup of this name,
+    /// or empty if that is. Completes when the group has formed so, or the backup has turned out to
+    /// be unusable. It has no timeout.
+    Begin {
+        backup: String,
+        completion: C,
+    },
+    /// The answer to `Effects::fetch`.
+    Fetched {
+        result: Result<Fetched>,
     },
     /// An authenticated node responds at `address`, but its data directory was emptied or replaced.
     NodeReturned {
@@ -181,6 +179,11 @@ pub enum Event<C> {
     SnapshotSent {
         to: RaftId,
         succeeded: bool,
+    },
+    /// The handshake with one of the [awaited nodes](crate::replica::Replica::awaited_nodes) has
+    /// succeeded, so it has applied the same plan of a recovery as this node.
+    Connected {
+        peer: PeerIdentity,
     },
     /// A message could not be sent to a node.
     Unreachable {

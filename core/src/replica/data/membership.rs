@@ -11,6 +11,7 @@ use prost::Message as _;
 use raft::eraftpb::ConfState;
 
 use crate::diagnostics::printable::printable;
+use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
 use crate::types::message::PeerIdentity;
@@ -50,8 +51,7 @@ pub struct Membership {
     /// This formation began with a restore or a recovery, and not with an empty state.
     #[prost(bool, tag = "8")]
     pub has_predecessor: bool,
-    /// Only in a group of a catalog: the ids of the formations from which this one was recovered,
-    /// oldest first. Its adoption supersedes them, also if the catalog has never known them.
+    /// The ids of the formations that this one has superseded by recoveries.
     #[prost(bytes = "vec", repeated, tag = "9")]
     pub predecessors: Vec<Vec<u8>>,
 }
@@ -87,6 +87,9 @@ pub struct Member {
     /// Its `machine_version`.
     #[prost(uint64, tag = "8")]
     pub machine_version: u64,
+    /// A learner that was a voter before a recovery. It is promoted once it is ready.
+    #[prost(bool, tag = "9")]
+    pub awaits_vote: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -120,6 +123,16 @@ impl Member {
 
     pub fn incarnation(&self) -> Uuid {
         Uuid::from_slice(&self.incarnation).unwrap_or(Uuid::NIL)
+    }
+
+    pub fn site(&self) -> Site {
+        let Member { node_id, address, .. } = self;
+        Site { node_id: *node_id, incarnation: self.incarnation().0, address: address.clone() }
+    }
+
+    /// Whether it is a voter, or becomes one again after a recovery.
+    pub fn has_voters_place(&self) -> bool {
+        self.role() == ConfiguredRole::Voter || self.awaits_vote
     }
 
     /// Gives it a placeholder for an incarnation, because its directory has forgotten the group.
@@ -285,6 +298,19 @@ impl Membership {
         counted > self.voters().count() / 2
     }
 
+    /// Whether the members that are counted can elect a leader and commit, also while the
+    /// configuration is joint.
+    pub fn has_quorum(&self, is_counted: impl Fn(&Member) -> bool) -> bool {
+        let outgoing = || self.members.iter().filter(|member| member.outgoing);
+        let counted = outgoing().filter(|member| is_counted(member)).count();
+        self.is_majority(|voter| self.get(voter).is_some_and(&is_counted))
+            && (!self.is_joint() || counted > outgoing().count() / 2)
+    }
+
+    pub fn predecessors(&self) -> impl Iterator<Item = Uuid> + '_ {
+        self.predecessors.iter().filter_map(|id| Uuid::from_slice(id))
+    }
+
     pub fn raft_ids(&self) -> impl Iterator<Item = RaftId> + '_ {
         self.members.iter().map(Member::raft_id)
     }
@@ -354,6 +380,7 @@ impl Membership {
             machine_version: member.machine_version,
             feature_level: 0,
             problem: String::new(),
+            awaits_vote: member.awaits_vote,
         };
         self.members.iter().map(member).collect()
     }

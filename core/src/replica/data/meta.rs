@@ -10,9 +10,12 @@ use sha2::{Digest, Sha256};
 use super::distrust::{DistrustedStates, IndexRange};
 use super::snapshot::InitialState;
 use crate::options::InitialMember;
-use crate::types::charter::{with_generation, Charter, Generation, UndeletedState};
+use crate::types::charter::{
+    generation_of, with_generation, Charter, Generation, Site, UndeletedState,
+};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
+use crate::types::message::Choice;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MetaRecord {
@@ -33,8 +36,8 @@ struct MetaRecord {
     members: Bytes,
     #[prost(uint64, optional, tag = "7")]
     last_user_index: Option<u64>,
-    #[prost(bytes = "bytes", repeated, tag = "8")]
-    former_formations: Vec<Bytes>,
+    #[prost(message, optional, tag = "8")]
+    successor: Option<Successor>,
     #[prost(uint64, tag = "9")]
     failed_through: u64,
     #[prost(uint64, tag = "10")]
@@ -44,7 +47,7 @@ struct MetaRecord {
     #[prost(string, tag = "12")]
     stop_reason: String,
     #[prost(bool, tag = "13")]
-    is_contested: bool,
+    has_foreign_state: bool,
     #[prost(bool, tag = "14")]
     expects_empty_machine: bool,
     #[prost(uint64, tag = "15")]
@@ -65,6 +68,14 @@ struct MetaRecord {
     was_removed: bool,
     #[prost(message, optional, tag = "23")]
     undeleted_state: Option<UndeletedState>,
+    #[prost(message, optional, tag = "30")]
+    choice: Option<Choice>,
+    #[prost(uint64, tag = "40")]
+    catalog: u64,
+    #[prost(bytes = "bytes", tag = "41")]
+    data: Bytes,
+    #[prost(bool, tag = "42")]
+    was_deleted: bool,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -74,6 +85,24 @@ pub struct LogMark {
     pub index: Index,
     #[prost(uint64, tag = "2")]
     pub total_bytes: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct Successor {
+    #[prost(bytes = "bytes", tag = "1")]
+    formation: Bytes,
+    #[prost(message, repeated, tag = "2")]
+    awaited: Vec<AwaitedSite>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct AwaitedSite {
+    #[prost(uint64, tag = "1")]
+    node_id: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    incarnation: Bytes,
+    #[prost(string, tag = "3")]
+    address: String,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -104,6 +133,12 @@ pub struct Meta {
     pub formation: Uuid,
     /// A tombstone keeps it: see `members/founding.rs`.
     pub generation: Generation,
+    /// The id of the catalog that has started the group, or that the group is; else 0.
+    pub catalog: GroupId,
+    /// The `data` of its charter, so that a recovery can rebuild its record.
+    pub data: Bytes,
+    /// Only in a tombstone: the catalog has deleted this generation.
+    pub was_deleted: bool,
     /// The replica has learned of its removal, perhaps only from another member, and has served no
     /// linearizable read since. So its state may be arbitrarily old, even if it was added again. It
     /// has no effect on consensus: after a restart, the replica takes part until it is told again.
@@ -115,13 +150,16 @@ pub struct Meta {
     pub versions: BTreeMap<RaftId, u64>,
     /// The digest of the initial members' list; nil if the node joined later.
     pub members: Uuid,
+    /// How an operator wants the group to begin; the default if the node joined later.
+    pub choice: Choice,
     /// For an on-disk state machine, the last entry passed to it before the newest snapshot. If it
     /// has applied this entry when it opens, it needs none of the compacted log. `None` if the
     /// newest snapshot is of an in-memory state machine.
     pub last_user_index: Option<Index>,
-    /// The formation ids that the group had before recoveries from the loss of its majority, oldest
-    /// first.
-    pub former_formations: Vec<Uuid>,
+    /// The formation for which the replica has stepped aside, or nil: see `members/succession.rs`.
+    pub successor: Uuid,
+    /// If the successor begins with this log, the survivors that may not have stepped aside yet.
+    pub awaited: Vec<Site>,
     /// The states that the state machine must not continue from, since the group skips an entry.
     pub distrusted: DistrustedStates,
     /// The last entry of the batch in which `apply` failed. Up to here, entries are applied one at
@@ -130,16 +168,17 @@ pub struct Meta {
     /// The index at which the group was last recovered, or decided to skip an entry. No member is
     /// sent an older snapshot: it would replay the log without knowing of the repair.
     pub repaired_index: Index,
-    /// For each formation that this node has forgotten, the highest raft id that it had there: see
-    /// `members/tombstone.rs`.
+    /// For each formation that this node has forgotten, or left in a recovery, the highest raft id
+    /// that it had there: see `members/tombstone.rs`.
     pub forgotten: BTreeMap<Uuid, RaftId>,
     /// Only a tombstone has one, and no replica is opened then: see `event_loop/stopped.rs`.
     pub undeleted_state: Option<UndeletedState>,
     /// A human-readable reason why the replica must not run; empty if it may. See
     /// `health/rivals.rs`.
     pub stop_reason: String,
-    /// This formation had a leader when it last met another one, which may still exist.
-    pub is_contested: bool,
+    /// The log was dropped in a recovery. Until a restore has ended, the state of an on-disk state
+    /// machine belongs to the former formation, whatever its index.
+    pub has_foreign_state: bool,
     /// No on-disk state machine has been opened with this log yet, so any existing state belongs to
     /// a different history.
     pub expects_empty_machine: bool,
@@ -165,6 +204,46 @@ impl Meta {
     pub fn is_tombstone(&self) -> bool {
         self.raft_id == RaftId::NONE
             && (!self.forgotten.is_empty() || self.undeleted_state.is_some())
+    }
+
+    pub fn has_stepped_aside(&self) -> bool {
+        !self.successor.is_nil()
+    }
+
+    /// Whether the successor is to begin with this log, and waits for other survivors.
+    pub fn is_source(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+
+    /// Whether the state is to be replaced by that of the successor.
+    pub fn awaits_successor(&self) -> bool {
+        self.has_stepped_aside() && !self.is_source()
+    }
+
+    /// Leaves the formation for good, and waits for `successor`.
+    pub fn step_aside(&mut self, successor: Uuid) {
+        let forgotten = self.forgotten.entry(self.formation).or_default();
+        *forgotten = self.raft_id.max(*forgotten);
+        (self.successor, self.members) = (successor, Uuid::NIL);
+        self.awaited.clear();
+        self.stop_reason.clear();
+        // The other initial members must not form the old group again with this one.
+        self.initial_nodes.clear();
+        self.stored.clear();
+    }
+
+    pub fn enter_successor(&mut self) {
+        self.formation = std::mem::take(&mut self.successor);
+        self.generation = generation_of(self.formation);
+    }
+
+    /// Forgets all that refers to the indexes of the log, which is about to be replaced by that of
+    /// another formation.
+    pub fn drop_log(&mut self) {
+        (self.failed_through, self.repaired_index, self.released_index) = (0, 0, 0);
+        (self.last_user_index, self.distrusted) = (None, DistrustedStates::default());
+        self.log_marks.clear();
+        self.has_foreign_state = true;
     }
 
     /// The `machine_version` with which an initial member began to form the group.
@@ -198,23 +277,33 @@ impl Meta {
             raft_id: raft_id.raw(),
             formation: uuid(formation),
         });
+        let awaited = self.awaited.iter().map(|site| AwaitedSite {
+            node_id: site.node_id,
+            incarnation: Bytes::copy_from_slice(&site.incarnation),
+            address: site.address.clone(),
+        });
+        let successor = Successor { formation: uuid(&self.successor), awaited: awaited.collect() };
         let record = MetaRecord {
             raft_id: self.raft_id.raw(),
             incarnation: uuid(&self.incarnation),
             formation: or_empty(&self.formation),
             generation: self.generation,
+            catalog: self.catalog,
+            data: self.data.clone(),
+            was_deleted: self.was_deleted,
             was_removed: self.was_removed,
             initial_nodes: self.initial_nodes.clone(),
             stored: stored.collect(),
             members: or_empty(&self.members),
+            choice: (self.choice.number > 0).then(|| self.choice.clone()),
             last_user_index: self.last_user_index,
-            former_formations: self.former_formations.iter().map(uuid).collect(),
+            successor: self.has_stepped_aside().then_some(successor),
             failed_through: self.failed_through,
             repaired_index: self.repaired_index,
             forgotten: forgotten.collect(),
             undeleted_state: self.undeleted_state.clone(),
             stop_reason: self.stop_reason.clone(),
-            is_contested: self.is_contested,
+            has_foreign_state: self.has_foreign_state,
             expects_empty_machine: self.expects_empty_machine,
             released_index: self.released_index,
             log_marks: self.log_marks.clone(),
@@ -243,7 +332,10 @@ impl Meta {
         let versions =
             record.stored.iter().map(|one| (RaftId::new(one.raft_id), one.machine_version));
         let versions = versions.filter(|(_, version)| *version != 0).collect();
-        let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
+        let successor = record.successor.unwrap_or_default();
+        let site = |AwaitedSite { node_id, incarnation, address }| {
+            Ok(Site { node_id, incarnation: uuid(&incarnation)?.0, address })
+        };
         let forgotten = record
             .forgotten
             .iter()
@@ -260,20 +352,25 @@ impl Meta {
             incarnation: uuid(&record.incarnation)?,
             formation: or_nil(&record.formation)?,
             generation: record.generation,
+            catalog: record.catalog,
+            data: record.data,
+            was_deleted: record.was_deleted,
             was_removed: record.was_removed,
             initial_nodes: record.initial_nodes,
             stored,
             versions,
             members: or_nil(&record.members)?,
+            choice: record.choice.unwrap_or_default(),
             last_user_index: record.last_user_index,
-            former_formations: former,
+            successor: or_nil(&successor.formation)?,
+            awaited: successor.awaited.into_iter().map(site).collect::<Result<_>>()?,
             distrusted: DistrustedStates::from_parts(record.distrusted, record.allows_last_resort),
             failed_through: record.failed_through,
             repaired_index: record.repaired_index,
             forgotten,
             undeleted_state: record.undeleted_state,
             stop_reason: record.stop_reason,
-            is_contested: record.is_contested,
+            has_foreign_state: record.has_foreign_state,
             expects_empty_machine: record.expects_empty_machine,
             released_index: record.released_index,
             log_marks: record.log_marks,
@@ -345,18 +442,8 @@ pub fn chartered_formation_id(group_id: GroupId, charter: &Charter) -> Uuid {
         hash.update(founder.node_id.to_be_bytes());
         hash.update(founder.incarnation);
     }
+    hash.update(&charter.backup);
     with_generation(uuid_of(hash), charter.generation)
-}
-
-/// The formation id of a group that was recovered on one node. The `nonce` tells two recoveries
-/// of the same directory apart, as when its copy is put back in between.
-pub fn recovered_formation_id(before: Uuid, incarnation: Uuid, nonce: u64) -> Uuid {
-    let mut hash = Sha256::new();
-    hash.update(b"libraft recovered formation");
-    hash.update(before.0);
-    hash.update(incarnation.0);
-    hash.update(nonce.to_be_bytes());
-    uuid_of(hash)
 }
 
 /// The id of a snapshot. No two snapshots have the same one, even if different replicas take them.
@@ -397,6 +484,9 @@ mod tests {
             incarnation: Uuid([7; 16]),
             formation: Uuid::NIL,
             generation: 12,
+            catalog: 1,
+            data: "a to m".into(),
+            was_deleted: true,
             was_removed: true,
             initial_nodes: vec![10, 20],
             stored: BTreeMap::from([
@@ -405,15 +495,17 @@ mod tests {
             ]),
             versions: BTreeMap::from([(RaftId::new(2), 5)]),
             members: Uuid([6; 16]),
+            choice: Choice { number: 2, backup: "name".to_string() },
             last_user_index: Some(99),
-            former_formations: vec![Uuid([5; 16])],
+            successor: Uuid([5; 16]),
+            awaited: vec![Site { node_id: 20, incarnation: [3; 16], address: "b:1".to_string() }],
             distrusted: DistrustedStates::from_parts(vec![IndexRange { start: 2, end: 4 }], true),
             repaired_index: 71,
             failed_through: 71,
             forgotten: BTreeMap::from([(Uuid([4; 16]), RaftId::new(3))]),
             undeleted_state: Some(UndeletedState { generation: 11, data: Some(Bytes::new()) }),
             stop_reason: "why".to_string(),
-            is_contested: true,
+            has_foreign_state: true,
             expects_empty_machine: true,
             released_index: 7,
             log_marks: vec![LogMark { index: 3, total_bytes: 40 }],

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::snapshot::{InitialState, SnapshotMeta};
 use crate::machine::MachineKind;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::types::charter::{Charter, Formations};
+use crate::types::charter::Charter;
 use crate::types::ids::Uuid;
 
 /// The options of a replica.
@@ -17,9 +17,8 @@ pub struct ReplicaOptions {
     pub log_bytes_max: u64,
     /// `None` unless a catalog has started the group.
     pub charter: Option<Arc<Charter>>,
-    /// `None` unless a catalog has started the group. It changes with
-    /// [`Event::Formations`](crate::replica::Event::Formations).
-    pub formations: Option<Formations>,
+    /// The group is the catalog itself.
+    pub is_catalog: bool,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
     pub node: Arc<NodeOptions>,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.
@@ -31,8 +30,7 @@ pub struct ReplicaOptions {
     pub machine_kind: MachineKind,
     /// The newest snapshot of the group in this node's store, if it holds a state.
     pub stored_snapshot: Option<Box<SnapshotMeta>>,
-    /// The backup with which a new group begins, once it is in the snapshot store. See
-    /// [`Replica::awaits_backup`](crate::replica::Replica::awaits_backup).
+    /// The backup with which a new group begins, once it is in the snapshot store.
     pub initial_state: Option<Box<InitialState>>,
     /// The first sequence number for ids. It must be above every number that this replica used
     /// earlier in this boot; 1 if there was none. See

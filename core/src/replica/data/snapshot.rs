@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use raft::eraftpb::{Snapshot, SnapshotMetadata};
 
 use super::membership::Membership;
-use crate::types::ids::{Index, Term, Uuid};
+use crate::types::ids::{Index, Term, Uuid, NUMBER_LIMIT};
 
 /// A new group starts as if its log were compacted up to this entry. So a member that joins always
 /// begins with a snapshot, which contains the membership.
@@ -31,6 +31,12 @@ pub struct SnapshotMeta {
 }
 
 impl SnapshotMeta {
+    /// Whether a member in `sender_term` can have a snapshot with this index and term.
+    pub(in crate::replica) fn is_in_range(&self, sender_term: Term) -> bool {
+        let is_in_range = |number: &u64| (1..NUMBER_LIMIT).contains(number);
+        [self.index, self.term, sender_term].iter().all(is_in_range) && self.term <= sender_term
+    }
+
     /// Converts to the raft-rs type, whose data is the id followed by the membership. `None` if the
     /// snapshot lists no members, as in a backup: other members cannot start from it.
     pub(in crate::replica) fn to_raft(&self) -> Option<Snapshot> {
@@ -60,6 +66,16 @@ impl SnapshotMeta {
             membership: snapshot.data.slice(ID_BYTES..),
         })
     }
+}
+
+/// What the archives of a group that has not formed say about its beginning.
+#[derive(Debug)]
+pub enum Fetched {
+    /// They have no backup of it.
+    Nothing,
+    /// It has backups, and the options name none of them.
+    Undecided,
+    Backup(InitialState),
 }
 
 /// The state of a backup, with which a new group begins. It is a snapshot in the store of each

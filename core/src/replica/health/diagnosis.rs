@@ -165,6 +165,7 @@ impl<'a, C> Diagnosis<'a, C> {
         // A single voter wins at once, so its log must be durable. While the disk hangs, a replica
         // could not even vote for itself.
         let is_able = !self.phase.removal().is_some_and(has_left)
+            && (!self.cx.meta.has_stepped_aside() || is_on(Bug::LeadBeforeAllHaveSteppedAside))
             && !self.machine.is_recording_snapshot()
             && (!consensus.has_single_voter() || consensus.is_durable())
             && self.disk_hangs_since().is_none();

@@ -21,7 +21,6 @@ use self::failover::Contest;
 use self::handover::Handover;
 use self::pauses::Pauses;
 pub use self::problems::{Condition, ConditionKey};
-pub use self::rivals::Rivalry;
 use self::rivals::Rivals;
 use self::sleep::Rest;
 pub use self::status::{Indexes, Outline};
@@ -77,6 +76,8 @@ struct Announced {
     warning: Option<Code>,
     /// The last leader that was logged, even if it has since been lost.
     leader: Option<NodeId>,
+    /// Its term. A node that is elected again is logged again.
+    leader_term: Term,
     /// When a leader was last heard, if its loss was logged.
     leaderless_since: Option<Tick>,
 }
@@ -210,19 +211,22 @@ impl<C> HealthHandler<'_, C> {
             }
             return;
         };
+        let term = roster.consensus.term();
         let announced = &mut self.health.announced;
-        let is_new = announced.leader.replace(node) != Some(node);
+        let is_new = (announced.leader, announced.leader_term) != (Some(node), term);
+        (announced.leader, announced.leader_term) = (Some(node), term);
         if let Some(since) = announced.leaderless_since.take() {
             let seconds = clock.seconds(clock.since(since));
             tracing::info!(
                 group,
                 leader = node,
+                term,
                 "the group has a leader again, after {seconds:.1} s"
             );
         } else if is_new && node == self.cx.node_id() {
-            tracing::info!(group, leader = node, "this node leads the group");
+            tracing::info!(group, leader = node, term, "this node leads the group");
         } else if is_new {
-            tracing::info!(group, leader = node, "the group has a new leader");
+            tracing::info!(group, leader = node, term, "the group has a new leader");
         }
     }
 

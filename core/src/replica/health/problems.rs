@@ -9,7 +9,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::memory::OversizedEntry;
 use crate::replica::data::snapshot::FORMATION_INDEX;
-use crate::replica::members::{Phase, Roster};
+use crate::replica::members::{succession, Phase, Roster};
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
 use crate::types::problem::{Problem, ProblemKind, Severity};
@@ -20,6 +20,7 @@ use crate::types::report::{Impairment, PauseLength};
 const WARNINGS: [(ProblemKind, Code); 16] = [
     (ProblemKind::FormationRefused, Code::InitialMembersConflict),
     (ProblemKind::NotJoined, Code::InitialMembersConflict),
+    (ProblemKind::AwaitsRestore, Code::Forming),
     (ProblemKind::BackupUnavailable, Code::NotFound),
     (ProblemKind::LostState, Code::RestoreFailed),
     (ProblemKind::SecondGroup, Code::WrongIdentity),
@@ -33,7 +34,6 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
     (ProblemKind::SnapshotNotStored, Code::Io),
     (ProblemKind::SnapshotLost, Code::Corrupted),
     (ProblemKind::SnapshotsFail, Code::SaveFailed),
-    (ProblemKind::Unadopted, Code::Forming),
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
@@ -54,9 +54,8 @@ const OTHERS: [ProblemKind; 13] = [
 ];
 
 /// While a replica has one of these, no proposal of its own completes soon.
-const BLOCKING: [ProblemKind; 11] = [
+const BLOCKING: [ProblemKind; 10] = [
     ProblemKind::GroupFailed,
-    ProblemKind::Unadopted,
     ProblemKind::LostState,
     ProblemKind::RestoreDelayed,
     ProblemKind::MachineStuck,
@@ -87,8 +86,6 @@ pub struct Condition {
     pub is_restoring: bool,
     /// It has learned of its removal, now or before a restart, and has served no read since.
     pub was_removed: bool,
-    /// It leads, or has heard its leader within an election timeout.
-    pub hears_leader: bool,
     /// See [`Diagnosis::can_progress`].
     pub can_progress: bool,
 }
@@ -131,7 +128,6 @@ impl<C> Diagnosis<'_, C> {
             pending_change: self.changes.describe(),
             has_lost_state: self.machine.loss().is_some(),
             is_restoring: self.machine.is_restoring() && !self.machine.has_failed(),
-            hears_leader: self.roster().is_some_and(|roster| roster.hears_leader()),
             was_removed: self.cx.meta.was_removed,
             can_progress: key.can_progress,
         }
@@ -214,19 +210,14 @@ impl<C> Diagnosis<'_, C> {
 
     /// Why calls wait. The error has the first problem that delays them, and the messages of all.
     pub fn delay(&self, code: Code) -> Error {
-        use ProblemKind::{ProposalsWait, Returning, SnapshotNotStored, StateDiffers, Unadopted};
+        use ProblemKind::{ProposalsWait, Returning, SnapshotNotStored, StateDiffers};
         let delays = |kind: &ProblemKind| match kind {
             StateDiffers | Returning | ProposalsWait => false,
             SnapshotNotStored | ProblemKind::LogUnreadable => true,
             _ => kind.severity() == Severity::Unready,
         };
-        let mut causes: Vec<ProblemKind> =
-            kinds().filter(|it| self.has(*it)).filter(delays).collect();
-        // An adoption does not help while something else blocks its own read.
-        if causes.iter().filter(|cause| BLOCKING.contains(cause)).count() > 1 {
-            causes.retain(|kind| *kind != Unadopted);
-        }
-        let mut causes = causes.into_iter().map(|kind| self.describe(kind));
+        let causes = kinds().filter(|it| self.has(*it)).filter(delays);
+        let mut causes = causes.map(|kind| self.describe(kind));
         let Some(first) = causes.next() else {
             let wait = self.roster().map(|roster| self.describe_wait(&roster));
             return Error::rejected(code, wait.unwrap_or_default());
@@ -244,10 +235,13 @@ impl<C> Diagnosis<'_, C> {
             }
             (ProblemKind::FormationRefused, Phase::Forming(state)) => state.refusal().is_some(),
             (ProblemKind::NotJoined, Phase::Forming(state)) => state.is_left_out(),
-            (ProblemKind::Forming, Phase::Forming(state)) => !state.is_left_out(),
-            (ProblemKind::NotAdded, Phase::Waiting)
-            | (ProblemKind::BackupUnavailable, Phase::Fetching(Some(_)))
-            | (ProblemKind::Fetching, Phase::Fetching(None)) => true,
+            // A restore would be the wrong advice.
+            (_, Phase::Forming(state)) if state.is_left_out() => false,
+            (_, Phase::Forming(state)) => {
+                kind == state.beginning().problem().unwrap_or(ProblemKind::Forming)
+            }
+            (_, Phase::Fetching(beginning)) => beginning.problem() == Some(kind),
+            (ProblemKind::NotAdded, Phase::Waiting) => true,
             _ => false,
         }
     }
@@ -279,11 +273,8 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             ProblemKind::SnapshotsFail => self.snapshots.warning().is_some(),
             ProblemKind::SnapshotLost => self.snapshots.is_lost() && machine.has_state(),
-            ProblemKind::Unadopted => !self.cx.is_current(),
             ProblemKind::Stopping => self.health.handover.is_stopping(),
-            ProblemKind::NoLeader => {
-                !roster.hears_leader() && self.cx.may_take_part_in(self.cx.meta.formation)
-            }
+            ProblemKind::NoLeader => !roster.hears_leader(),
             ProblemKind::Stalled if roster.leads() => self.is_stalled(roster),
             ProblemKind::Stalled => roster.leader_report().is_some_and(|report| report.is_stalled),
             ProblemKind::Unheard => roster.leader_report().is_some_and(|report| report.is_unheard),
@@ -295,9 +286,11 @@ impl<C> Diagnosis<'_, C> {
                 self.calls.has_overdue_proposals()
                     && roster.hears_leader()
                     && !self.has(ProblemKind::Stalled)
-                    && !self.has(ProblemKind::Unadopted)
             }
-            ProblemKind::Returning => member_to_succeed(roster, self.cx.node_id()).is_some(),
+            ProblemKind::Returning => {
+                roster.own_member().is_some_and(|own| own.awaits_vote)
+                    || member_to_succeed(roster, self.cx.node_id()).is_some()
+            }
             _ => false,
         }
     }
@@ -322,7 +315,7 @@ impl<C> Diagnosis<'_, C> {
         let machine = self.machine;
         match (kind, self.phase) {
             (ProblemKind::FormationRefused, Phase::Forming(state)) => state.refusal(),
-            (ProblemKind::BackupUnavailable, Phase::Fetching(error)) => error.as_ref(),
+            (ProblemKind::BackupUnavailable, phase) => phase.beginning()?.error(),
             (ProblemKind::LogUnreadable, Phase::Running(consensus)) => {
                 consensus.read_failures().oldest().map(|(error, _)| error)
             }
@@ -339,6 +332,9 @@ impl<C> Diagnosis<'_, C> {
     fn describe(&self, kind: ProblemKind) -> Problem {
         if let (ProblemKind::GroupFailed, Some(failure)) = (kind, self.failure()) {
             return failure.to_problem(kind);
+        }
+        if let Some(beginning) = self.phase.beginning().filter(|it| it.problem() == Some(kind)) {
+            return kind.with(beginning.describe(self.cx));
         }
         let cause = self.cause_of(kind).map(|cause| cause.message.clone());
         match (self.phase, self.roster()) {
@@ -398,6 +394,11 @@ impl<C> Diagnosis<'_, C> {
     fn describe_waiting(&self) -> String {
         let (meta, options) = (&self.cx.meta, &self.cx.options);
         match (meta.is_tombstone(), meta.generation) {
+            _ if meta.has_stepped_aside() => {
+                "the group was recovered on another node, and this replica keeps its data until it \
+                 gets the state from there"
+                    .to_string()
+            }
             _ if options.charter.is_some() => String::new(),
             (true, 0) => "the group was forgotten here".to_string(),
             (true, generation) => {
@@ -409,7 +410,9 @@ impl<C> Diagnosis<'_, C> {
     }
 
     fn describe_return(&self, roster: &Roster<'_>) -> Option<String> {
-        let other = member_to_succeed(roster, self.cx.node_id())?;
+        let Some(other) = member_to_succeed(roster, self.cx.node_id()) else {
+            return Some("it was a voter before the group was recovered".to_string());
+        };
         let what = match other.raft_id() < roster.own_id {
             true => "this node was emptied, and its earlier member is",
             false => "this node runs with an earlier data directory, and its vote is with",
@@ -477,9 +480,7 @@ impl<C> Diagnosis<'_, C> {
         let mut causes: Vec<String> = roster.membership().voters().filter_map(observe).collect();
         causes.dedup();
         causes.extend(self.describe_move(roster));
-        if self.cx.meta.is_contested {
-            causes.push("the group has run twice, and the other formation may still serve".into());
-        }
+        causes.extend(succession::describe_wait(self.cx, self.members));
         ProblemKind::NoLeader.with(causes.join("; ")).of_node(last_leader)
     }
 

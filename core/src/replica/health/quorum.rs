@@ -92,6 +92,9 @@ impl Quorum<'_> {
         if !reports.answers(member) || peers.get(member).is_some_and(|peer| peer.is_disconnected) {
             return Some(reports.silence_of(listed));
         }
+        if peers.get(member).is_some_and(|peer| peer.answered_at.is_none()) && listed.awaits_vote {
+            return Some("waits for the state of the recovered group".to_string());
+        }
         if self.ignores_leader(member) {
             let cause = peers.describe_dial_failure(listed.node_id);
             return Some(format!("sends messages, but does not answer those of the leader{cause}"));

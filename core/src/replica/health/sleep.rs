@@ -100,7 +100,6 @@ impl<C> Diagnosis<'_, C> {
             && health.pauses.is_idle()
             && health.symptoms.short_since.is_none()
             && !outbox.space().refuses_entries()
-            && !self.cx.meta.is_contested
             && (roster.leads() || is_informed())
             && !needs_introduction(self.cx, &roster)
             && !(roster.leads() && may_raise_level())
@@ -245,7 +244,6 @@ impl<C> HealthHandler<'_, C> {
     /// counts as heard for `credit_ticks` longer than it was.
     pub fn on_woken(&mut self, credit_ticks: u64) {
         self.health.symptoms.led_at += credit_ticks;
-        self.health.rivals.credit_leader(credit_ticks);
         self.health.rest.on_event();
         self.restart_quiet_period();
     }

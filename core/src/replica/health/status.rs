@@ -49,10 +49,15 @@ impl<C> Diagnosis<'_, C> {
         let (membership, leadership) =
             (self.members.membership(), self.health.announced.leadership);
         let (pending_proposals, pending_bytes) = self.calls.pending();
+        let (raft_id, formation) = match &self.cx.meta {
+            meta if meta.is_source() => (meta.raft_id, meta.successor),
+            meta if meta.has_stepped_aside() => (RaftId::NONE, meta.successor),
+            meta => (meta.raft_id, meta.formation),
+        };
         let mut status = GroupStatus {
             group_id: self.cx.group_id(),
-            raft_id: self.cx.raft_id().raw(),
-            formation: self.cx.meta.formation,
+            raft_id: raft_id.raw(),
+            formation,
             role: leadership.role,
             term: leadership.term,
             applied_index: self.machine.applied(),

@@ -73,6 +73,9 @@ impl Machine {
         self.restore_delay = None;
         let Status::Opening { index_max } = self.status else { return Ok(Opened::Waiting) };
         self.status.enter(Status::Open);
+        // A state of a former formation is only there to be replaced.
+        let is_foreign = cx.meta.awaits_successor() || cx.meta.has_foreign_state;
+        let applied = if is_foreign && !cx.meta.expects_empty_machine { 0 } else { applied };
         // The log may have grown past the index of a foreign state while that was being opened.
         let is_bounded = cx.has_on_disk_machine() && !is_on(Bug::AdoptAForeignState);
         let last_index = consensus.as_ref().map_or(0, |consensus| consensus.last_index());
@@ -120,7 +123,7 @@ impl Machine {
             self.accept_last_resort(cx, membership, reported);
         }
         let distrusted = &cx.meta.distrusted;
-        let is_alone = membership.raft_ids().eq([cx.raft_id()]);
+        let is_alone = !membership.members.is_empty() && is_only_holder(cx, membership);
         let cause = match distrusted.reason(reported) {
             None if applied >= compacted => {
                 return Opened::Resumed { snapshot_wanted: self.on_trusted_state(cx, reported) }
@@ -145,7 +148,7 @@ impl Machine {
 
     /// The state is lost or wrong. Another member can send its own.
     ///
-    /// **Errors**: `error`, if there is no other member.
+    /// **Errors**: `error`, if no other member can.
     pub fn lose_state<C>(
         &mut self,
         cx: &Context<C>,
@@ -154,7 +157,7 @@ impl Machine {
         error: Error,
     ) -> Result<()> {
         self.restore_delay = None;
-        if membership.raft_ids().all(|raft_id| raft_id == cx.raft_id()) {
+        if is_only_holder(cx, membership) {
             let hint = match cx.meta.distrusted.allows_last_resort() {
                 true => {
                     ". A restart continues from a snapshot with the skipped entry only if that is \
@@ -279,6 +282,9 @@ impl Machine {
             _ => return Ok(None),
         };
         self.restore_delay = None;
+        if std::mem::take(&mut cx.meta.has_foreign_state) {
+            cx.record_meta();
+        }
         self.restored_with = cx.outbox.record_synced(Record::Restored { snapshot });
         if let Some(reason) = cx.meta.distrusted.reason(meta.index) {
             return Err(reason.into());
@@ -324,6 +330,11 @@ impl Machine {
 }
 
 const WAITS: &str = "the replica waits for a snapshot of another member";
+
+/// Whether no other member has a state to send. The survivors of a recovery get theirs from here.
+fn is_only_holder<C>(cx: &Context<C>, membership: &Membership) -> bool {
+    membership.members.iter().all(|member| member.raft_id() == cx.raft_id() || member.awaits_vote)
+}
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {
     if applied <= last_index {

@@ -6,11 +6,17 @@
 //! incarnation, and every member that has stored the old one refuses it.
 //!
 //! They also exchange their `machine_version`, so that the lowest is in force from the first entry.
+//!
+//! A member stores no incarnation until it knows how the group begins (`beginning.rs`). An
+//! operator's [`Choice`] of that travels with the messages, and a member that hears of a later one
+//! begins again. Only a member that has not stored all incarnations accepts one from an operator,
+//! so no member can have formed the group with an earlier one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft::eraftpb::MessageType;
 
+use super::beginning::Beginning;
 use super::roster::Roster;
 use super::{initial_members, tombstone, Members};
 use crate::deliberate::{is_on, Bug};
@@ -19,18 +25,19 @@ use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MachineVersion, Member, Membership};
 use crate::replica::data::meta::{formation_id, have_same_members, members_digest, Meta};
+use crate::replica::data::snapshot::Fetched;
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
-use crate::types::message::{Envelope, PeerIdentity, PeerMessage, Refusal};
+use crate::types::message::{Choice, Envelope, PeerIdentity, PeerMessage, Refusal};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there";
 const WIPED: &str = "was wiped while the group formed";
 const OTHER_LIST: &str = "the nodes were given different lists of initial members";
-const OTHER_STATE: &str = "not all initial members begin with the same backup: start the group on \
-    each of them with the same `restore_from` and `restore_index`";
+const OTHER_STATE: &str = "not all initial members begin with the same backup: give each of them \
+    the same `restore_from`, or choose one with `raftctl restore`";
 
 /// The refusal of a member whose group has formed without the data directory that asks.
 const GROUP_EXISTS: Code = Code::MembershipInvalid;
@@ -44,9 +51,9 @@ type Incarnations = BTreeMap<RaftId, Uuid>;
 pub enum Unformed {
     /// It is not an initial member, and waits to be added.
     Waiting,
-    /// It needs the backup that `restore_from` names first.
-    Fetching,
-    Forming(Forming),
+    /// It is a founder, and needs the backup that its charter names first.
+    Fetching(Beginning),
+    Forming(Box<Forming>),
     /// Its charter lets it begin at once, with this membership: see `founding.rs`.
     Founding(Membership),
 }
@@ -54,7 +61,12 @@ pub enum Unformed {
 pub struct Forming {
     /// Sorted by node id: member i has raft id i + 1.
     members: Vec<InitialMember>,
-    /// The incarnations that are stored durably.
+    beginning: Beginning,
+    /// That of the members, and of the beginning once that is known.
+    digest: Uuid,
+    /// The other members that have last said that they do not know the beginning.
+    unprepared: BTreeSet<RaftId>,
+    /// The incarnations that are stored durably; none while the beginning is not known.
     durable: Incarnations,
     /// The incarnations that are being written to the log.
     writing: Option<(Ticket, Incarnations)>,
@@ -80,18 +92,15 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         return Unformed::Waiting;
     };
     let is_resumed = cx.raft_id() != RaftId::NONE && !may_restart_formation(cx);
-    let backup = cx.options.initial_state.as_deref();
-    let lacks_backup = cx.options.group.restore_from.is_some() && backup.is_none();
-    if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
-        return Unformed::Fetching;
-    }
-    cx.meta.members = members_digest(cx.group_id(), &members, backup);
     // A peer's first message carries its incarnation. Until then, any is accepted.
     let others = members.iter().filter(|member| member.node_id != cx.node_id());
     let peers = others.map(|other| (any_incarnation_of(other.node_id), other.address.clone()));
     cx.outbox.set_peers(peers.collect());
     let mut forming = Forming {
         members,
+        beginning: Beginning::default(),
+        digest: Uuid::NIL,
+        unprepared: BTreeSet::new(),
         durable: Incarnations::new(),
         writing: None,
         complete: BTreeSet::new(),
@@ -102,18 +111,15 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
     };
     if is_resumed {
         cx.meta.formation = Uuid::NIL;
-        forming.durable = cx.meta.stored.clone();
     } else {
         let (meta, raft_id) = (&mut cx.meta, initial_raft_id(own));
         // A catalog may have started a replica here that has never joined its group.
         (meta.raft_id, meta.generation) = (raft_id, 0);
         meta.initial_nodes = forming.members.iter().map(|member| member.node_id).collect();
-        meta.stored = BTreeMap::from([(raft_id, cx.options.incarnation)]);
-        meta.versions.clear();
-        meta.set_version(raft_id, cx.options.group.machine_version);
-        forming.store(cx);
+        meta.stored.clear();
     }
-    Unformed::Forming(forming)
+    forming.find_beginning(cx, is_resumed && is_on(Bug::ForgetTheBackupAtARestart));
+    Unformed::Forming(Box::new(forming))
 }
 
 /// Whether a group that is still forming starts again with other initial members. It may until this
@@ -133,6 +139,90 @@ pub fn listed_nodes<C>(cx: &Context<C>) -> Vec<NodeId> {
     nodes
 }
 
+/// The beginning.
+impl Forming {
+    pub fn beginning(&self) -> &Beginning {
+        &self.beginning
+    }
+
+    fn find_beginning<C>(&mut self, cx: &mut Context<C>, ignores_archives: bool) {
+        self.digest = members_digest(cx.group_id(), &self.members, None);
+        let (Choice { number, backup }, options) = (&cx.meta.choice, &cx.options.group);
+        // The others may have formed the group, whose first backups would then be found.
+        let has_agreed = self.has_stored_all(cx) && cx.meta.members == self.digest;
+        let needs_archive =
+            options.restore_from.is_some() || options.backup_to.is_some() && !has_agreed;
+        match number {
+            0 if needs_archive && !ignores_archives => self.beginning.fetch(None),
+            1.. if !backup.is_empty() => self.beginning.fetch(Some(backup.clone())),
+            _ => {
+                self.beginning.set_known();
+                self.take_part(cx);
+            }
+        }
+    }
+
+    /// **Errors**: if the backup that the program has asked for cannot be used, and no other member
+    /// could take this one back.
+    pub fn on_fetched<C>(&mut self, cx: &mut Context<C>, result: Result<Fetched>) -> Result<()> {
+        if self.beginning.on_fetched(cx, result) {
+            self.take_part(cx);
+        }
+        let is_asked_for = cx.options.group.restore_from.is_some() && cx.meta.choice.number == 0;
+        let error = self.beginning.lasting_error();
+        error.filter(|_| is_asked_for && self.members.len() == 1).cloned().map_or(Ok(()), Err)
+    }
+
+    fn take_part<C>(&mut self, cx: &mut Context<C>) {
+        let backup = cx.options.initial_state.as_deref();
+        self.digest = members_digest(cx.group_id(), &self.members, backup);
+        (cx.meta.members, self.next_round_at) = (self.digest, 0);
+        if !cx.meta.stored.is_empty() {
+            self.durable = cx.meta.stored.clone();
+            return;
+        }
+        let (raft_id, meta) = (cx.raft_id(), &mut cx.meta);
+        meta.stored.insert(raft_id, cx.options.incarnation);
+        meta.versions.clear();
+        meta.set_version(raft_id, cx.options.group.machine_version);
+        self.store(cx);
+    }
+
+    /// An operator has chosen the backup with this name, or none if that is empty.
+    ///
+    /// **Errors**: `GroupExists` if a member may have formed the group.
+    pub fn choose<C>(&mut self, cx: &mut Context<C>, backup: String) -> Result<()> {
+        let group = cx.group_id();
+        let why = if self.is_left_out() {
+            "exists on other nodes, and is left as it is"
+        } else if self.has_stored_all(cx) {
+            "may exist, since its initial members have agreed on how it begins"
+        } else {
+            self.adopt(cx, Choice { number: cx.meta.choice.number + 1, backup });
+            return Ok(());
+        };
+        Err(Error::rejected(Code::GroupExists, format!("group {group} {why}")))
+    }
+
+    /// Begins the exchange again. Nothing is sent until the choice is durable.
+    fn adopt<C>(&mut self, cx: &mut Context<C>, choice: Choice) {
+        let Choice { number, backup } = &choice;
+        tracing::info!(group = cx.group_id(), number, backup, "the group's beginning is chosen");
+        (cx.meta.choice, cx.options.initial_state) = (choice, None);
+        cx.meta.stored.clear();
+        self.durable.clear();
+        self.complete.clear();
+        self.refusals.clear();
+        self.store(cx);
+        self.find_beginning(cx, false);
+    }
+
+    fn has_stored_all<C>(&self, cx: &Context<C>) -> bool {
+        cx.meta.stored.len() == self.members.len()
+    }
+}
+
+/// The exchange.
 impl Forming {
     pub fn refusal(&self) -> Option<&Error> {
         self.refusals.values().find(|refusal| refusal.code != GROUP_EXISTS)
@@ -169,43 +259,61 @@ impl Forming {
 
     /// Repeats this member's message to those that may still need it, once per heartbeat.
     pub fn repeat<C>(&mut self, cx: &mut Context<C>) {
+        self.beginning.advance(cx);
         if cx.clock.has_lasted(self.unlisted_at) {
             self.refusals.remove(&UNLISTED);
         }
         if self.exists_at.is_none_or(|at| cx.clock.since(at) > cx.clock.elections(3)) {
             self.refusals.retain(|_, refusal| refusal.code != GROUP_EXISTS);
         }
-        if cx.now() < self.next_round_at || self.durable.is_empty() {
+        if cx.now() < self.next_round_at || self.durable.is_empty() && self.writing.is_some() {
             return;
         }
         self.next_round_at = cx.now() + cx.clock.heartbeat_ticks();
         for to in self.incomplete(cx.raft_id()) {
-            send_incarnations(cx, to, &self.durable, true);
+            send_incarnations(cx, to, self.digest, &self.durable, true);
         }
     }
 
     /// Handles another initial member's formation message.
     pub fn on_message<C>(&mut self, cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) {
-        let PeerMessage::Formation { members, stored, answer_wanted, machine_version, .. } =
-            &envelope.body
+        let PeerMessage::Formation {
+            members, choice, stored, answer_wanted, machine_version, ..
+        } = &envelope.body
         else {
             return;
         };
-        let (from, refusal) = (envelope.from, Refusal::InitialMembersConflict);
-        if *members != cx.meta.members || self.node_of(from) != Some(peer.node_id) {
-            let is_same_list = have_same_members(*members, cx.meta.members);
-            let reason = if is_same_list { OTHER_STATE } else { OTHER_LIST };
-            self.on_refused(cx, peer, refusal, reason);
-            return cx.refuse(peer, from, refusal, reason);
+        let from = envelope.from;
+        if !have_same_members(*members, self.digest) || self.node_of(from) != Some(peer.node_id) {
+            return self.refuse(cx, peer, from, OTHER_LIST);
         }
         if cx.meta.stored.get(&from).is_some_and(|known| *known != peer.incarnation) {
             let reason = format!("the data directory of node {} {WIPED}", peer.node_id);
-            cx.refuse(peer, from, refusal, &reason);
+            cx.refuse(peer, from, Refusal::InitialMembersConflict, &reason);
             self.refusals
                 .insert(peer.node_id, Error::rejected(Code::InitialMembersConflict, reason));
             return;
         }
-        self.exists_at.take_if(|at| cx.clock.since(*at) > cx.clock.elections(3));
+        self.on_forming_peer(peer.node_id);
+        if *choice > cx.meta.choice && !self.is_left_out() {
+            self.adopt(cx, choice.clone());
+        }
+        let theirs: Incarnations = stored.iter().copied().collect();
+        let is_prepared = *choice == cx.meta.choice && !theirs.is_empty();
+        if is_prepared {
+            self.unprepared.remove(&from);
+        } else {
+            self.unprepared.insert(from);
+        }
+        if !is_prepared || !self.beginning.is_known() {
+            if theirs.get(&cx.raft_id()).is_none_or(|own| *own == cx.options.incarnation) {
+                self.refusals.remove(&peer.node_id);
+            }
+            return;
+        }
+        if *members != self.digest {
+            return self.refuse(cx, peer, from, OTHER_STATE);
+        }
         let is_new = cx.meta.stored.insert(from, peer.incarnation).is_none();
         // A member that has restarted its formation may have a different version than before.
         let is_changed = cx.meta.set_version(from, *machine_version);
@@ -216,7 +324,6 @@ impl Forming {
             self.complete.remove(&from);
         }
         // Their number is not enough: all members must have stored the same incarnations.
-        let theirs: Incarnations = stored.iter().copied().collect();
         let is_known = theirs.get(&cx.raft_id()) == Some(&cx.options.incarnation);
         if is_known {
             self.refusals.remove(&peer.node_id);
@@ -226,13 +333,27 @@ impl Forming {
         }
         let has_news = !is_known || self.durable.len() == self.members.len();
         if *answer_wanted && has_news && !self.durable.is_empty() {
-            send_incarnations(cx, (from, peer.node_id), &self.durable, false);
+            send_incarnations(cx, (from, peer.node_id), self.digest, &self.durable, false);
         }
+    }
+
+    /// A member that forms the group does not have it, whatever it has said before.
+    fn on_forming_peer(&mut self, node_id: NodeId) {
+        let says_exists = |refusal: &Error| refusal.code == GROUP_EXISTS;
+        self.refusals.retain(|of, refusal| *of != node_id || !says_exists(refusal));
+        if !self.refusals.values().any(says_exists) {
+            self.exists_at = None;
+        }
+    }
+
+    fn refuse<C>(&mut self, cx: &mut Context<C>, peer: PeerIdentity, to: RaftId, reason: &str) {
+        self.on_refused(cx, peer, Refusal::InitialMembersConflict, reason);
+        cx.refuse(peer, to, Refusal::InitialMembersConflict, reason);
     }
 
     pub fn on_refused<C>(
         &mut self,
-        cx: &Context<C>,
+        cx: &mut Context<C>,
         peer: PeerIdentity,
         refusal: Refusal,
         reason: &str,
@@ -247,6 +368,10 @@ impl Forming {
             self.unlisted_at = cx.now();
         }
         let code = if refusal == Refusal::FormedWithout {
+            // It was a mistake, and must not decide a formation after some later disaster.
+            if is_listed && cx.meta.choice.number > 0 && !self.has_stored_all(cx) {
+                self.adopt(cx, Choice::default());
+            }
             self.exists_at = Some(cx.now());
             GROUP_EXISTS
         } else {
@@ -299,11 +424,14 @@ impl Forming {
     pub fn describe<C>(&self, cx: &Context<C>, members: &Members) -> String {
         let unmet = initial_raft_ids()
             .zip(&self.members)
-            .filter(|(id, _)| !cx.meta.stored.contains_key(id));
-        let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
+            .filter(|(id, _)| *id != cx.raft_id() && !cx.meta.stored.contains_key(id));
+        let unmet = unmet.map(|(raft_id, InitialMember { node_id, address })| {
             let cause = members.peers().describe_dial_failure(*node_id);
             match self.refusals.get(node_id) {
                 Some(refusal) if cause.is_empty() => refusal.message.clone(),
+                None if cause.is_empty() && self.unprepared.contains(&raft_id) => {
+                    format!("node {node_id} waits for its archive or an operator: see its health")
+                }
                 _ => format!("node {node_id} at {address} has not been reached{cause}"),
             }
         });
@@ -395,11 +523,13 @@ fn any_incarnation_of(node_id: NodeId) -> PeerIdentity {
 fn send_incarnations<C>(
     cx: &mut Context<C>,
     (to, node_id): (RaftId, NodeId),
+    members: Uuid,
     stored: &Incarnations,
     answer_wanted: bool,
 ) {
     let body = PeerMessage::Formation {
-        members: cx.meta.members,
+        members,
+        choice: cx.meta.choice.clone(),
         incarnation: cx.options.incarnation,
         stored: stored.iter().map(|(raft_id, incarnation)| (*raft_id, *incarnation)).collect(),
         answer_wanted,
@@ -410,6 +540,9 @@ fn send_incarnations<C>(
 
 /// Answers a node that is forming the group, while this replica waits to be added.
 pub fn answer_while_waiting<C>(cx: &mut Context<C>, peer: PeerIdentity, from: RaftId) {
+    if cx.meta.has_stepped_aside() {
+        return cx.refuse(peer, from, Refusal::FormedWithout, "the group is being recovered");
+    }
     let reason = if cx.meta.is_tombstone() { FORGOTTEN } else { WAITS };
     cx.refuse(peer, from, Refusal::InitialMembersConflict, reason);
 }
@@ -425,7 +558,7 @@ pub fn answer_when_formed<C>(
     if cx.meta.stored.get(&from) == Some(&peer.incarnation) {
         let node_id = initial_position(from).and_then(|at| cx.meta.initial_nodes.get(at)).copied();
         if let Some(node_id) = node_id.filter(|_| answer_wanted) {
-            send_incarnations(cx, (from, node_id), &cx.meta.stored.clone(), false);
+            send_incarnations(cx, (from, node_id), cx.meta.members, &cx.meta.stored.clone(), false);
         }
         return;
     }
@@ -457,7 +590,7 @@ pub fn join<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> 
     initial_members::check_joining(&cx.options.group)?;
     let node = cx.options.node.node_id;
     tracing::info!(node, group = cx.group_id(), "this node was added to the group");
-    cx.options.initial_state = None;
+    (cx.options.initial_state, cx.meta.choice) = (None, Choice::default());
     (cx.meta.raft_id, cx.meta.formation) = (envelope.to, envelope.formation);
     cx.meta.generation = generation_of(envelope.formation);
     cx.meta.initial_nodes.clear();

@@ -3,12 +3,14 @@
 //! Its charter names the data directories that found it. The catalog has agreed on the charter, so
 //! a founder waits for no other, and a majority of them is enough to serve. A directory founds a
 //! generation at most once: it keeps its log until it has a tombstone. Any other directory waits to
-//! be added.
+//! be added. If the charter names a backup, a founder fetches that first. It joins the group like a
+//! new member if the others are quicker.
 //!
 //! The id of a deleted group can be used again, with a higher generation. A replica ignores the
 //! messages of other generations, even before it has joined its own. One that the program has
 //! started without a charter takes the generation of the formation that it joins.
 
+use super::beginning::Beginning;
 use super::formation::{first_membership, initial_raft_id, Unformed};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::context::Context;
@@ -35,8 +37,7 @@ pub fn supersedes<C>(cx: &mut Context<C>, charter: &Charter) -> Result<bool> {
         false => "That data is kept. Move the catalog's group off this node",
     };
     let message = format!(
-        "the catalog has generation {wanted} of group {}, but this node has held {other}. {advice}, \
-         or see \"What a repaired catalog lacks\" in docs/operations.md",
+        "the catalog has generation {wanted} of group {}, but this node has held {other}. {advice}",
         cx.group_id()
     );
     Err(Error::rejected(Code::GroupExists, message))
@@ -53,7 +54,15 @@ pub fn start<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
     });
     let Some(own) = own else { return Ok(Unformed::Waiting) };
     let founders = charter.founders.iter().map(|it| (it.identity(), &it.address[..]));
-    let membership = first_membership(founders, charter.machine_version);
+    let backup = cx.options.initial_state.as_deref();
+    if backup.is_none() && !charter.backup.is_empty() {
+        let mut beginning = Beginning::default();
+        beginning.fetch(Some(charter.backup.clone()));
+        return Ok(Unformed::Fetching(beginning));
+    }
+    let version = charter.machine_version.max(backup.map_or(0, |it| it.machine_version));
+    let mut membership = first_membership(founders, version);
+    membership.has_predecessor = backup.is_some();
     membership.check_machine_version(cx.options.group.machine_version)?;
     cx.meta.raft_id = initial_raft_id(own);
     cx.meta.formation = chartered_formation_id(cx.group_id(), charter);

@@ -4,8 +4,8 @@
 //! [`Reports`] answer questions about them. [`Phase`] tracks this replica's own membership, and
 //! [`Changes`] holds the membership changes that it was asked for.
 
+mod beginning;
 mod changes;
-pub mod eviction;
 pub mod formation;
 pub mod founding;
 pub mod initial_members;
@@ -18,6 +18,7 @@ pub mod removal;
 mod returning;
 mod roster;
 mod step;
+pub mod succession;
 mod targets;
 pub mod tombstone;
 
@@ -163,6 +164,9 @@ impl Members {
                 peers.push((*peer, address.clone()));
             }
         }
+        let awaited = cx.meta.awaited.iter().map(|site| (site.identity(), site.address.clone()));
+        let unlisted = Vec::from_iter(awaited.filter(|peer| !peers.contains(peer)));
+        peers.extend(unlisted);
         cx.outbox.set_peers(peers);
     }
 

@@ -179,10 +179,8 @@ impl Peers {
             && !consensus.awaits_read(&message.context)
     }
 
-    /// Records a valid message received in `term`.
-    pub fn on_message(&mut self, clock: &Clock, term: Term, message: &Message) {
-        let now = clock.now();
-        let from = RaftId::new(message.from);
+    /// Records that a member was heard.
+    pub fn hear(&mut self, from: RaftId, now: Tick) -> &mut Peer {
         let position = self.peers.iter().position(|(id, _)| *id == from).unwrap_or_else(|| {
             self.peers.reserve_exact(1);
             self.peers.push((from, Peer::default()));
@@ -190,6 +188,13 @@ impl Peers {
         });
         let peer = &mut self.peers[position].1;
         (peer.heard_at, peer.is_disconnected) = (now, false);
+        peer
+    }
+
+    /// Records a valid message received in `term`.
+    pub fn on_message(&mut self, clock: &Clock, term: Term, message: &Message) {
+        let now = clock.now();
+        let peer = self.hear(RaftId::new(message.from), now);
         match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
             MessageType::MsgAppend if message.term >= term => self.follow(clock, message.commit),

@@ -1,5 +1,6 @@
 //! The life cycle of a replica.
 
+use super::beginning::Beginning;
 use super::formation::Forming;
 use super::removal::Removal;
 use crate::replica::consensus::Consensus;
@@ -8,11 +9,10 @@ use crate::types::error::Error;
 pub enum Phase {
     /// Has no data and forms no group: it waits to be added.
     Waiting,
-    /// An initial member that waits for the backup with which the group is to begin. Has the error
-    /// if that could not be fetched.
-    Fetching(Option<Error>),
+    /// A founder that waits for the backup with which the group is to begin.
+    Fetching(Beginning),
     /// An initial member of a group that is still forming.
-    Forming(Forming),
+    Forming(Box<Forming>),
     Running(Consensus),
     /// Serves no calls, but still votes and acknowledges: see `removal.rs`.
     Removed(Consensus, Removal),
@@ -63,6 +63,14 @@ impl Phase {
     pub fn consensus_mut(&mut self) -> Option<&mut Consensus> {
         match self {
             Phase::Running(consensus) | Phase::Removed(consensus, _) => Some(consensus),
+            _ => None,
+        }
+    }
+
+    pub fn beginning(&self) -> Option<&Beginning> {
+        match self {
+            Phase::Fetching(beginning) => Some(beginning),
+            Phase::Forming(forming) => Some(forming.beginning()),
             _ => None,
         }
     }

@@ -1,80 +1,173 @@
-//! Recovery: a group that has permanently lost its majority continues with one surviving member.
+//! What a recovery writes into the logs of a group that has lost its majority.
 //!
-//! That member's log gets records that make it the only member of a new formation. The other
-//! members keep the old formation, so they cannot disrupt the group. They stop on contact with it,
-//! unless they have a leader: see `health/rivals.rs`.
+//! A recovered group is a new formation, which begins with one voter: the *source*. Every surviving
+//! replica first *steps aside*: it leaves its formation for good, and keeps its data. The source
+//! begins the new formation once it knows that all the others have (`succession.rs`).
+//!
+//! The functions here are pure. The node must not start before all of their records are durable.
+//! After any prefix of the records, or after the node has run, they can be called again, and return
+//! what remains to be written.
 
-use raft::eraftpb::EntryType;
+use bytes::{Bytes, BytesMut};
+use raft::eraftpb::{Entry, EntryType};
+use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
 use crate::replica::consensus::SCAN_BYTES_MAX;
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::membership::{ConfiguredRole, Membership};
-use crate::replica::data::meta::{recovered_formation_id, Meta};
-use crate::replica::data::snapshot::FORMATION_INDEX;
-use crate::types::charter::{with_generation, Generation};
+use crate::replica::data::entry::{entry_of, ProposalId};
+use crate::replica::data::membership::{
+    ConfiguredRole, MachineVersion, Member, Membership, MEMBERS_MAX,
+};
+use crate::replica::data::meta::Meta;
+use crate::replica::data::snapshot::{FORMATION_INDEX, FORMATION_TERM};
+use crate::types::charter::{Generation, Site};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
-use crate::types::status::{Member, MemberRole};
+use crate::types::ids::{Index, RaftId, Term, Uuid, FEATURE_LEVEL_MIN};
+use crate::types::status;
 
-/// A recovery raises the term by this much. An operator who compares logs for the next recovery
-/// then never prefers a disk from the previous formation, whose members may have held later
-/// elections.
-pub(super) const RECOVERY_TERMS: Term = 1_000_000;
+/// A recovery raises the term by this much, beyond any election that the lost members have held. So
+/// an index and a term still identify one entry: no snapshot of a former formation fits the new
+/// log, and a program sees no term twice.
+const RECOVERY_TERMS: Term = 1_000_000;
+
+/// The formation that a plan gives a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Succession {
+    /// It must begin with the group's generation.
+    pub formation: Uuid,
+    /// The formations that it supersedes, besides those that the source knows.
+    pub predecessors: Vec<Uuid>,
+    /// The directory whose log continues. It is the first voter, whatever it was before.
+    pub source: Site,
+    /// The other members, lost ones too. No two are on one node.
+    pub members: Vec<FormerMember>,
+    /// The other surviving directories that hold the group, whether or not they are members.
+    pub awaited: Vec<Site>,
+}
+
+/// A member that a recovered group lists again, as a learner.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerMember {
+    pub site: Site,
+    /// It gets a vote once it has the state.
+    pub is_voter: bool,
+}
+
+impl Succession {
+    /// Continues with the members that `newest` has, or is changing to. A node that has two members
+    /// there keeps one, which votes if either did: the surviving one, or else the later.
+    pub fn new(formation: Uuid, source: Site, newest: &Membership, awaited: Vec<Site>) -> Self {
+        let staying = |node_id| {
+            newest.of_node(node_id).filter(|member| member.role() != ConfiguredRole::Leaving)
+        };
+        let survives =
+            |member: &&Member| awaited.iter().any(|it| it.identity() == member.identity());
+        let is_kept = |member: &&Member| {
+            let kept = staying(member.node_id).max_by_key(survives);
+            member.node_id != source.node_id && kept == Some(member)
+        };
+        let former = |member: &Member| FormerMember {
+            site: member.site(),
+            is_voter: staying(member.node_id).any(Member::has_voters_place),
+        };
+        let members = newest.members.iter().filter(is_kept).map(former).collect();
+        Succession { formation, predecessors: Vec::new(), source, members, awaited }
+    }
+
+    /// Gives `membership` the new members. The source keeps its raft id, and the others get new
+    /// ones, so no entry or snapshot in its log names them.
+    fn seat(&self, membership: &mut Membership, meta: &Meta) -> Result<()> {
+        let version = membership.machine_version();
+        let member = |raft_id, site: &Site, role| {
+            let mut member = Member::new(raft_id, site.identity(), &site.address, role);
+            member.machine_version = version;
+            member
+        };
+        membership.members = vec![member(meta.raft_id, &self.source, ConfiguredRole::Voter)];
+        let mut raft_id = membership.next_raft_id().max(meta.raft_id.next());
+        for FormerMember { site, is_voter } in self.members.iter().take(MEMBERS_MAX - 1) {
+            let mut learner = member(raft_id, site, ConfiguredRole::Learner);
+            learner.awaits_vote = *is_voter;
+            membership.members.push(learner);
+            raft_id = raft_id.next();
+        }
+        membership.set_next_raft_id(raft_id);
+        membership.has_predecessor = true;
+        for formation in [meta.formation].iter().chain(&self.predecessors) {
+            if !formation.is_nil() && !membership.predecessors().any(|it| it == *formation) {
+                membership.predecessors.push(formation.0.to_vec());
+            }
+        }
+        Membership::from_bytes(&membership.to_bytes()).map(drop)
+    }
+
+    /// Whether the last record for the source has been written.
+    fn is_recorded_in(&self, meta: &Meta) -> bool {
+        meta.formation == self.formation || meta.successor == self.formation && meta.is_source()
+    }
+
+    /// The last record for the source.
+    fn record_in(&self, mut meta: Meta) -> Record {
+        meta.awaited.clone_from(&self.awaited);
+        if meta.awaited.is_empty() {
+            meta.enter_successor();
+        }
+        Record::Meta(meta.to_bytes())
+    }
+}
 
 /// What the log of a stopped node says about a group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct HeldGroup {
     /// [`RaftId::NONE`] if the node waited to be added.
     pub raft_id: RaftId,
+    /// The formation that the log is from.
     pub formation: Uuid,
     pub generation: Generation,
-    /// The formations that the group had before it was recovered from the loss of its majority.
-    pub former_formations: Vec<Uuid>,
-    /// Unlike those, it is also known to members that have joined since.
-    pub has_predecessor: bool,
-    /// All formations that a catalog's group had before this one, on whichever nodes.
-    pub predecessors: Vec<[u8; 16]>,
-    pub members: Vec<Member>,
+    /// The formations that this one has superseded by recoveries, on whichever nodes.
+    pub predecessors: Vec<Uuid>,
+    /// The formation for which the replica has stepped aside. It then counts for no quorum of its
+    /// own. So has a source that still waits for the other survivors.
+    pub successor: Option<Uuid>,
+    /// It was stopped as a second formation: see `health/rivals.rs`.
+    pub is_stopped: bool,
+    /// As last recorded: see [`memberships`]. Empty unless the replica has a log.
+    pub members: Vec<status::Member>,
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
     pub snapshot_index_min: Option<Index>,
 }
 
 impl HeldGroup {
+    /// **Errors**: `Corrupted`.
     pub fn of(group: &RecoveredGroup) -> Result<HeldGroup> {
         if group.meta.is_empty() {
-            let (formation, members) = (Uuid::NIL, Vec::new());
-            return Ok(HeldGroup {
-                raft_id: RaftId::NONE,
-                formation,
-                generation: 0,
-                former_formations: Vec::new(),
-                has_predecessor: false,
-                predecessors: Vec::new(),
-                members,
-                snapshot_index_min: None,
-            });
+            return Ok(HeldGroup::default());
         }
         let meta = Meta::from_bytes(&group.meta)?;
-        let Meta { raft_id, formation, generation, former_formations, last_user_index, .. } = meta;
+        let membership = recorded_membership(group, &meta)?.unwrap_or_default();
+        let Meta { raft_id, formation, generation, successor, last_user_index, .. } = meta;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
-        let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
-        let membership = match group.membership.is_empty() {
-            true => Membership::default(),
-            false => Membership::from_bytes(&group.membership)?,
-        };
+        let restoring = group.unrestored.filter(|(snapshot, _)| !snapshot.is_nil());
         Ok(HeldGroup {
             raft_id,
             formation,
             generation,
-            former_formations,
-            has_predecessor: membership.has_predecessor,
-            predecessors: membership.predecessors.iter().flat_map(|id| id[..].try_into()).collect(),
+            // A source that waits already has the membership of its successor.
+            predecessors: membership.predecessors().take_while(|it| *it != formation).collect(),
+            successor: meta.has_stepped_aside().then_some(successor),
+            is_stopped: !meta.stop_reason.is_empty(),
             members: membership.to_public(),
-            snapshot_index_min,
+            snapshot_index_min: (restoring.map(|(_, index)| index))
+                .or(needs_snapshot.then_some(group.compacted_index)),
         })
+    }
+
+    /// Whether the replica can be a source, given a snapshot from `snapshot_index_min` on.
+    pub fn has_log(&self) -> bool {
+        !self.members.is_empty()
     }
 
     /// Whether this node is the only member.
@@ -84,81 +177,151 @@ impl HeldGroup {
 
     /// Whether this node is a voter, and not the only member.
     pub fn votes_with_others(&self) -> bool {
-        let is_own_vote = |member: &Member| {
-            member.raft_id == self.raft_id.raw() && member.role == MemberRole::Voter
+        let is_own_vote = |member: &status::Member| {
+            member.raft_id == self.raft_id.raw() && member.role == status::MemberRole::Voter
         };
         self.members.len() > 1 && self.members.iter().any(is_own_vote)
     }
 }
 
-/// The records that make this node the only member of a group. Everything in its log counts as
-/// committed from then on. `nonce` must differ from that of any other recovery of this directory.
+/// The membership with which the replica would start, and the last one in its log, which may be the
+/// same. `None` unless it [has a log](HeldGroup::has_log).
 ///
-/// **Errors**: `MembershipInvalid` if the node is not a member of the group, or the group never
-/// formed; any error from `reader`.
-pub fn recover_alone(
+/// **Errors**: `Corrupted`; any error from `reader`.
+pub fn memberships(
     group: &RecoveredGroup,
     reader: &dyn EntryReader,
-    node_id: NodeId,
-    nonce: u64,
-) -> Result<Vec<Record>> {
-    let refuse = |message: &str| Error::rejected(Code::MembershipInvalid, message);
-    if group.meta.is_empty() || group.membership.is_empty() {
-        let message = "the group has never formed on this node: recover it on another member, or \
-                       restore a backup if none has it. If it has formed nowhere, forget it";
-        return Err(refuse(message));
+) -> Result<Option<[Membership; 2]>> {
+    if group.meta.is_empty() {
+        return Ok(None);
     }
-    if group.unrestored.is_some_and(|(snapshot, _)| !snapshot.is_nil()) {
-        let message = "this node was restoring a snapshot: recover the group on another one, if there is any, or \
-                       start this node for long enough to finish";
-        return Err(refuse(message));
+    let Some(recorded) = recorded_membership(group, &Meta::from_bytes(&group.meta)?)? else {
+        return Ok(None);
+    };
+    let (mut applied, mut last) = (recorded.clone(), recorded);
+    for_each_configuration(group, reader, |index, next| {
+        // A configuration entry proves that the one before it is committed.
+        applied = if index <= group.hard_state.commit { next.clone() } else { last.clone() };
+        last = next;
+    })?;
+    Ok(Some([applied, last]))
+}
+
+/// The records that make this replica the source of a recovered group. Everything in its log counts
+/// as committed from then on.
+///
+/// **Errors**: `MembershipInvalid` if the replica has no log; `Corrupted`; any error from `reader`.
+pub fn continue_from(
+    group: &RecoveredGroup,
+    reader: &dyn EntryReader,
+    succession: &Succession,
+) -> Result<Vec<Record>> {
+    if group.meta.is_empty() || group.membership.is_empty() {
+        let message = format!("this node has no log of group {} to continue from", group.group_id);
+        return Err(Error::rejected(Code::MembershipInvalid, message));
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
-    let mut membership = Membership::from_bytes(&group.membership)?;
-    let newest = scan_configurations(group, reader, &membership, &mut meta)?;
-    if let Some(newest) = newest.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
-        // Its versions and skipped entries may already have taken effect. This node continues even
-        // if it was about to be removed.
-        let names_it = newest.get(meta.raft_id).is_some();
-        let members = if names_it { newest.members.clone() } else { membership.members };
-        membership = newest;
-        membership.members = members;
+    if succession.is_recorded_in(&meta) {
+        return Ok(Vec::new());
     }
-    membership
-        .members
-        .retain(|member| member.raft_id() == meta.raft_id && member.node_id == node_id);
-    let [own] = &mut membership.members[..] else {
-        let message = "this node was removed from the group, so its log cannot continue it: recover \
-                       the group on one of its members. If all of those are lost, restore a backup, \
-                       and keep this directory and the program's state, which may be newer";
-        return Err(refuse(message));
-    };
-    (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
-    membership.has_predecessor = true;
-    membership.predecessors.extend((meta.generation != 0).then(|| meta.formation.0.to_vec()));
-    meta.former_formations.push(meta.formation);
-    let recovered = recovered_formation_id(meta.formation, meta.incarnation, nonce);
-    meta.formation = with_generation(recovered, meta.generation);
-    // No entry records the removal of the others, so new members must start after this index.
+    let mut membership = commit_configurations(group, reader, &mut meta)?;
+    succession.seat(&mut membership, &meta)?;
+    meta.step_aside(succession.formation);
+    meta.was_removed = false;
+    // No entry records the new membership, so the other members must start after this index.
     meta.repaired_index = group.last_index + 1;
     meta.distrusted.allow_last_resort();
     if meta.distrusted.allows_last_resort() {
         membership.inherited_skips = membership.skipped.len() as u64;
     }
-    // The former initial members must not mistake this replica for one of them and form the old
-    // group again.
-    meta.initial_nodes.clear();
-    meta.stored.clear();
-    meta.members = Uuid::NIL;
-    meta.stop_reason.clear();
-    meta.was_removed = false;
-    let membership =
-        Record::Membership { index: group.last_index, membership: membership.to_bytes() };
-    let term = group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS;
-    let hard_state = HardState { term, vote: RaftId::NONE, commit: group.last_index };
-    // Write the formation first: an interrupted recovery must not leave a second quorum within the
-    // old formation.
-    Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])
+    let term = group.hard_state.term.max(group.last_term() + RECOVERY_TERMS);
+    Ok(vec![
+        Record::Meta(meta.to_bytes()),
+        Record::HardState(HardState { term, vote: meta.raft_id, commit: group.last_index }),
+        Record::Membership { index: group.last_index, membership: membership.to_bytes() },
+        succession.record_in(meta),
+    ])
+}
+
+/// The records that make this node the source of a catalog whose log is replaced by `commands`,
+/// which count as committed. `group` may be a log without records. No stored snapshot of the old
+/// log fits the new one.
+///
+/// **Errors**: `Corrupted`.
+pub fn begin_with(
+    group: &RecoveredGroup,
+    commands: &[Bytes],
+    machine_version: u64,
+    succession: &Succession,
+) -> Result<Vec<Record>> {
+    let mut meta = match group.meta.is_empty() {
+        true => Meta::new(succession.source.identity().incarnation),
+        false => Meta::from_bytes(&group.meta)?,
+    };
+    if succession.is_recorded_in(&meta) {
+        return Ok(Vec::new());
+    }
+    meta.step_aside(succession.formation);
+    meta.drop_log();
+    (meta.raft_id, meta.was_removed) = (meta.raft_id.max(RaftId::FIRST), false);
+    meta.catalog = group.group_id;
+    if meta.formation.is_nil() {
+        meta.formation = succession.predecessors.last().copied().unwrap_or_default();
+    }
+    let mut membership = Membership::new(RaftId::FIRST);
+    membership.feature_level = FEATURE_LEVEL_MIN;
+    membership.predecessors = succession.predecessors.iter().map(|it| it.0.to_vec()).collect();
+    if machine_version != 0 {
+        membership.machine_versions.push(MachineVersion { since: 0, version: machine_version });
+    }
+    succession.seat(&mut membership, &meta)?;
+
+    let (term, raft_id) =
+        (group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS, meta.raft_id);
+    let entry = |(command, sequence): (&Bytes, u64)| {
+        let mut data = BytesMut::new();
+        // No run of a node has this boot counter.
+        ProposalId { raft_id, boot: 0, sequence }.write(&mut data);
+        data.extend_from_slice(command);
+        Entry { index: FORMATION_INDEX + sequence, term, ..entry_of(data.freeze()) }
+    };
+    let hard_state = HardState { term, vote: raft_id, commit: FORMATION_INDEX };
+    let mut records = vec![
+        Record::Meta(meta.to_bytes()),
+        Record::Reset {
+            index: FORMATION_INDEX,
+            term: FORMATION_TERM,
+            membership: membership.to_bytes(),
+            snapshot: Uuid::NIL,
+            hard_state,
+        },
+        Record::Restored { snapshot: Uuid::NIL },
+    ];
+    records.extend(commands.iter().zip(1..).map(|it| Record::Entries(vec![entry(it)])));
+    let commit = FORMATION_INDEX + commands.len() as u64;
+    records.push(Record::HardState(HardState { commit, ..hard_state }));
+    (meta.has_foreign_state, meta.repaired_index) = (false, commit + 1);
+    records.push(succession.record_in(meta));
+    Ok(records)
+}
+
+/// The records with which any other replica gives way to `formation`. There are none if it runs in
+/// that formation, or has never joined one.
+///
+/// A replica that has stepped aside returns only as a new member, even to its own formation, if a
+/// later plan keeps that.
+///
+/// **Errors**: `Corrupted`.
+pub fn step_aside(group: &RecoveredGroup, formation: Uuid) -> Result<Vec<Record>> {
+    if group.meta.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut meta = Meta::from_bytes(&group.meta)?;
+    if meta.is_tombstone() || meta.formation == formation && !meta.has_stepped_aside() {
+        return Ok(Vec::new());
+    }
+    meta.step_aside(formation);
+    Ok(vec![Record::Meta(meta.to_bytes())])
 }
 
 /// Whether a recovery would find a skipped entry whose effect a stored state may have.
@@ -169,35 +332,55 @@ pub fn may_keep_skipped(group: &RecoveredGroup, reader: &dyn EntryReader) -> Res
         return Ok(false);
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
-    scan_configurations(group, reader, &Membership::from_bytes(&group.membership)?, &mut meta)?;
+    commit_configurations(group, reader, &mut meta)?;
     // No in-memory state machine starts from a snapshot that the log does not continue.
     let index_min = if meta.last_user_index.is_some() { 0 } else { group.compacted_index };
     Ok(meta.distrusted.end() > index_min)
 }
 
-/// Notes in `meta` the skips of the configuration entries after the `recorded` membership. Returns
-/// the membership of the last one.
-fn scan_configurations(
+/// `None` if the log has not begun, or a crash has interrupted its replacement.
+fn recorded_membership(group: &RecoveredGroup, meta: &Meta) -> Result<Option<Membership>> {
+    let is_replaced = meta.has_foreign_state && meta.awaits_successor();
+    let has_log = !group.membership.is_empty() && !is_replaced;
+    has_log.then(|| Membership::from_bytes(&group.membership)).transpose()
+}
+
+/// Returns the last membership in the log, whose versions and skips may already have taken effect.
+/// Notes in `meta` the skips that the replica has not acted on.
+fn commit_configurations(
     group: &RecoveredGroup,
     reader: &dyn EntryReader,
-    recorded: &Membership,
     meta: &mut Meta,
-) -> Result<Option<Membership>> {
+) -> Result<Membership> {
     // The replica has acted on the decisions up to here. An interrupted recovery also raises the
     // repaired index, but not the commit index.
     let noticed_index = meta.repaired_index.min(group.hard_state.commit);
-    let (mut newest, mut next) = (None, group.membership_index.max(group.compacted_index) + 1);
+    let mut last = Membership::from_bytes(&group.membership)?;
+    for_each_configuration(group, reader, |index, next| {
+        if let Some(skipped) = next.first_new_skip(&last).filter(|_| index > noticed_index) {
+            meta.distrusted.add_skip(skipped, index);
+        }
+        if !is_on(Bug::RecoverWithAnOldMembership) {
+            last = next;
+        }
+    })?;
+    last.last_user_index = None;
+    Ok(last)
+}
+
+/// Visits the configuration entries after the recorded membership, in order.
+fn for_each_configuration(
+    group: &RecoveredGroup,
+    reader: &dyn EntryReader,
+    mut visit: impl FnMut(Index, Membership),
+) -> Result<()> {
+    let mut next = group.membership_index.max(group.compacted_index) + 1;
     while next <= group.last_index {
         let entries = reader.read(next, group.last_index + 1, SCAN_BYTES_MAX)?;
         for entry in entries.iter().filter(|entry| entry.entry_type != EntryType::EntryNormal) {
-            let (_, membership) = ConfChange::from_bytes(&entry.data)?;
-            let skipped = membership.first_new_skip(newest.as_ref().unwrap_or(recorded));
-            if let Some(skipped) = skipped.filter(|_| entry.index > noticed_index) {
-                meta.distrusted.add_skip(skipped, entry.index);
-            }
-            newest = Some(membership);
+            visit(entry.index, ConfChange::from_bytes(&entry.data)?.1);
         }
         next += entries.len() as u64;
     }
-    Ok(newest)
+    Ok(())
 }

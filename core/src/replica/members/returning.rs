@@ -1,5 +1,5 @@
-//! Automatic membership changes: for nodes that return with an empty data directory, for standby
-//! learners, and for members' introductions.
+//! Automatic membership changes: for nodes that return with an empty data directory, for the former
+//! voters of a recovered group, for standby learners, and for members' introductions.
 //!
 //! An emptied node has forgotten its votes, so it never continues as the member that it was. The
 //! leader adds it as a new member, a learner. Once that has caught up, it takes the vote of the old
@@ -109,7 +109,9 @@ impl<C> ChangeHandler<'_, C> {
         let Some(since) = leads_since.filter(|at| self.cx.clock.has_lasted(*at)) else { return };
         let members = self.members.membership().members.iter();
         let successions = members.filter_map(|member| self.succession(member));
-        for steps in successions.chain(self.standby(since)).collect::<Vec<_>>() {
+        for steps in
+            successions.chain(self.restitution()).chain(self.standby(since)).collect::<Vec<_>>()
+        {
             self.decide(steps);
         }
     }
@@ -139,12 +141,25 @@ impl<C> ChangeHandler<'_, C> {
         }
         let remove = Change::remove(node_id).of(gone.incarnation());
         let promote = Change::promote(node_id).of(live.incarnation());
-        let takes_vote =
-            gone.role() == ConfiguredRole::Voter && live.role() != ConfiguredRole::Voter;
+        let takes_vote = gone.has_voters_place() && live.role() != ConfiguredRole::Voter;
         Some(match takes_vote && !is_on(Bug::RemoveBeforeTheReturn) {
             true => vec![promote, remove],
             false => vec![remove],
         })
+    }
+
+    /// The change with which the former voters of a recovered group that have its state get their
+    /// votes back.
+    fn restitution(&self) -> Option<Vec<Change>> {
+        let reports = self.reports();
+        let is_due = |member: &&Member| {
+            member.awaits_vote
+                && reports.has_durable_state(member.raft_id())
+                && reports.can_take_over(member.raft_id())
+        };
+        let due = reports.membership().members.iter().filter(is_due);
+        let steps = Vec::from_iter(due.map(|it| Change::promote(it.node_id).of(it.incarnation())));
+        (!steps.is_empty()).then_some(steps)
     }
 
     /// The change with which a learner takes the vote of a member that has been away for too long.
@@ -158,7 +173,7 @@ impl<C> ChangeHandler<'_, C> {
             voter.raft_id() != reports.own_id && clock.since(heard_at) >= patience_ticks
         })?;
         let next = membership.members.iter().find(|member| {
-            member.role() == ConfiguredRole::Learner
+            !member.has_voters_place()
                 && reports
                     .report_of(member.raft_id())
                     .is_some_and(|report| report.impairment.is_none())

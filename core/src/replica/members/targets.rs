@@ -4,7 +4,7 @@
 //! it forgets the group (`tombstone.rs`).
 
 use crate::replica::data::conf_change::name_members;
-use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
+use crate::replica::data::membership::{Member, Membership};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::Result;
 
@@ -40,7 +40,7 @@ fn means(step: &Change, member: &Member, requested: &[Change]) -> bool {
     let is_meant = (step.incarnation.is_nil() || member.is_of_directory(step.incarnation))
         && !is_named_by(|kind| kind == ChangeKind::Remove);
     match step.kind {
-        ChangeKind::Demote => is_meant && member.role() == ConfiguredRole::Voter,
+        ChangeKind::Demote => is_meant && member.has_voters_place(),
         ChangeKind::SetAddress => is_meant,
         ChangeKind::Remove => is_meant && !is_named_by(ChangeKind::keeps_member),
         ChangeKind::AddLearner | ChangeKind::AddVoter | ChangeKind::Promote => false,

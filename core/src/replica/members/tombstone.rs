@@ -34,13 +34,12 @@ pub fn tombstone(group: &RecoveredGroup) -> Result<Option<Bytes>> {
         return Ok(None);
     }
     let mut forgotten = meta.forgotten;
-    for formation in meta.former_formations.into_iter().chain([meta.formation]) {
-        let raft_id = forgotten.entry(formation).or_default();
-        *raft_id = meta.raft_id.max(*raft_id);
-    }
-    Ok(Some(
-        Meta { forgotten, generation: meta.generation, ..Meta::new(meta.incarnation) }.to_bytes(),
-    ))
+    let raft_id = forgotten.entry(meta.formation).or_default();
+    *raft_id = meta.raft_id.max(*raft_id);
+    let Meta { generation, incarnation, .. } = meta;
+    // The id of a catalog that is forgotten may become that of any group.
+    let catalog = if generation == 0 { 0 } else { meta.catalog };
+    Ok(Some(Meta { forgotten, generation, catalog, ..Meta::new(incarnation) }.to_bytes()))
 }
 
 /// A `tombstone`, or the lack of one, that records whose state the program has yet to delete.
@@ -55,6 +54,14 @@ pub fn with_undeleted_state(
     let meta = tombstone.map_or(Ok(Meta::new(incarnation)), Meta::from_bytes)?;
     let meta = Meta { undeleted_state, ..meta };
     Ok(meta.is_tombstone().then(|| meta.to_bytes()))
+}
+
+/// A `tombstone` that records that the catalog has deleted its generation on all nodes. A recovery
+/// then does not bring it back from a replica that has missed that.
+///
+/// **Errors**: `Corrupted`.
+pub fn with_deletion(tombstone: &[u8]) -> Result<Bytes> {
+    Ok(Meta { was_deleted: true, ..Meta::from_bytes(tombstone)? }.to_bytes())
 }
 
 /// The state that the program has yet to delete. The log is then only a tombstone.

@@ -277,6 +277,22 @@ impl<C> SnapshotHandler<'_, C> {
         }
     }
 
+    /// A member has no log of this formation, and joins only with a snapshot that names it: see
+    /// `members/succession.rs`. It asks at every heartbeat.
+    pub fn on_first_state_wanted(&mut self, from: RaftId) {
+        self.members.peers_mut().hear(from, self.cx.now());
+        if !self.consensus.note_empty_log(from) {
+            return;
+        }
+        let log = self.consensus.log();
+        let index_min = log.compacted_index().max(self.members.changed_at());
+        if log.snapshot_index() < index_min {
+            self.want_for_member(index_min.max(self.cx.meta.repaired_index));
+        } else if let Some(snapshot) = self.consensus.send_older_snapshot(from) {
+            self.send(from, self.consensus.term(), &snapshot);
+        }
+    }
+
     /// Carries out a `MsgSnapshot` of raft-rs.
     pub fn on_raft_message(&mut self, message: &Message) {
         match SnapshotMeta::from_raft(message.get_snapshot()) {

@@ -354,8 +354,8 @@ fn a_replica_that_waits_to_be_added_does_not_join_an_earlier_generation() {
         Site { node_id, incarnation: [node_id as u8; 16], address }
     };
     let deleted =
-        Charter { generation: 5, founders: (1..=3).map(site).collect(), machine_version: 0 };
-    let new = Charter { generation: 6, founders: vec![site(4)], machine_version: 0 };
+        Charter { generation: 5, founders: (1..=3).map(site).collect(), ..Charter::default() };
+    let new = Charter { generation: 6, founders: vec![site(4)], ..Charter::default() };
     let mut world = World::default();
     for (node_id, charter) in [(1, &deleted), (2, &deleted), (3, &new)] {
         let charter = Some(charter.clone().into());

@@ -115,6 +115,7 @@ fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
         5 => PeerMessage::ReadRefused { boot, sequence, code: crate::types::error::Code::Busy },
         6 => PeerMessage::Formation {
             members: Uuid::NIL,
+            choice: Default::default(),
             incarnation: Uuid([message.from as u8; 16]),
             stored: vec![(RaftId::new(sequence), Uuid::NIL)],
             machine_version: sequence,

@@ -389,7 +389,7 @@ fn a_node_that_is_no_member_gets_no_answer_and_no_state_from_a_replica_without_a
 
 #[test]
 fn a_node_that_is_no_member_cannot_make_a_replica_consider_itself_removed() {
-    for refusal in [Refusal::Removed, Refusal::RecoveredWithout] {
+    for refusal in [Refusal::Removed, Refusal::Divergence] {
         let mut world = group();
         from_stranger(&mut world, 2, PeerMessage::Refused { refusal, message: "go".to_string() });
         serves(world);

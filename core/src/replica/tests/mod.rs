@@ -1,5 +1,6 @@
 //! Tests of whole replicas, in the simulated cluster of `world.rs`.
 
+mod beginning;
 mod calls;
 mod commit_updates;
 mod comparison;

@@ -52,7 +52,6 @@ fn members_under_steady_load_are_healthy_and_each_may_stop() {
             let expected = Condition {
                 can_stop: true,
                 failures_tolerated: 1,
-                hears_leader: true,
                 can_progress: true,
                 ..Condition::default()
             };

@@ -1,85 +1,298 @@
 //! Tests of recovering a group that has lost its majority.
 
-use super::world::{learner, Reader, World};
-use crate::replica::{recover_alone, Event};
-use crate::types::charter::Formations;
-use crate::types::error::{Code, Outcome};
-use crate::types::ids::Uuid;
-use crate::types::status::Role;
+use bytes::Bytes;
 
-#[test]
-fn one_member_continues_alone_with_its_whole_log_and_takes_in_others() {
-    let mut world = World::formed(3);
+use super::world::{learner, on_disk, options, LogModel, Reader, World};
+use crate::log::Record;
+use crate::replica::{begin_with, continue_from, memberships, step_aside};
+use crate::replica::{Event, HeldGroup, PeerIdentity, ReplicaOptions, Succession};
+use crate::types::change::Change;
+use crate::types::error::Code;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::status::{MemberRole, Role};
+
+/// Five voters that have applied "kept", and have stopped.
+fn stopped(mut world: World) -> World {
     world.propose(1, "kept");
     world.settle();
+    (1..=5).for_each(|node_id| world.sync_machine(node_id));
+    (1..=5).for_each(|node_id| world.crash(node_id));
+    world
+}
+
+/// Node 2 has a longer log than node 1, with a snapshot of a state that node 1 never had. A plan
+/// that continues from node 1 is applied on both, and they have started.
+fn with_divergent_holder(mut world: World) -> (World, Succession) {
+    world.propose(1, "kept");
+    world.settle();
+    world.elect_by_transfer(2);
+    world.settle();
+    world.sync_machine(1);
+    world.crash(1);
+    (0..20).for_each(|_| _ = world.propose(2, "lost"));
+    world.settle();
+    world.sync_machine(2);
+    let completion = world.call(2);
+    world.step(2, Event::TakeSnapshot { completion });
+    world.settle();
+    (2..=5).for_each(|node_id| world.crash(node_id));
+    let plan = world.plan(1, &[2]);
+    start(&mut world, &plan);
+    (world, plan)
+}
+
+/// Applies the plan on all survivors, starts them, and connects them.
+fn start(world: &mut World, plan: &Succession) {
+    for site in plan.awaited.iter().chain([&plan.source]) {
+        world.apply(site.node_id, plan);
+        world.restart(site.node_id).unwrap();
+    }
+    for site in &plan.awaited {
+        world.step(plan.source.node_id, Event::Connected { peer: site.identity() });
+    }
+}
+
+fn held(world: &World, node_id: NodeId) -> HeldGroup {
+    HeldGroup::of(&world.node(node_id).durable.recovered()).unwrap()
+}
+
+/// The nodes that vote, and those that are yet to.
+fn voters(world: &World, node_id: NodeId) -> [Vec<NodeId>; 2] {
+    let members = world.node(node_id).replica.as_ref().unwrap().members();
+    let voting = members.iter().filter(|it| it.role == MemberRole::Voter).map(|it| it.node_id);
+    let waiting = members.iter().filter(|it| it.awaits_vote).map(|it| it.node_id);
+    [voting.collect(), waiting.collect()]
+}
+
+fn problems(world: &World, node_id: NodeId) -> String {
+    let condition = world.node(node_id).replica.as_ref().unwrap().condition();
+    condition.problems.into_iter().map(|problem| problem.message).collect()
+}
+
+#[test]
+fn the_survivors_get_the_state_of_the_source_and_their_votes_back() {
+    for world in [World::formed(5), World::formed_on_disk(5)] {
+        let (mut world, plan) = with_divergent_holder(world);
+        assert!(world.serves(&[1, 2]));
+        assert_eq!(world.applied(2), ["kept", "probe"]);
+        assert_eq!(voters(&world, 2), [vec![1, 2], vec![3, 4, 5]]);
+        assert_eq!([problems(&world, 1), problems(&world, 2)], ["", ""]);
+
+        // Applying the plan again changes nothing.
+        for node_id in [1, 2] {
+            world.crash(node_id);
+            assert!(world.records_of(node_id, &plan).is_empty());
+            world.node_mut(node_id).store.retain(|_, it| it.machine.entries.len() < 20);
+            world.restart(node_id).unwrap();
+        }
+        assert!(world.serves(&[1, 2]));
+        assert_eq!(world.applied(2), ["kept", "probe", "probe"]);
+        assert_eq!(held(&world, 2).predecessors.len(), 1);
+    }
+}
+
+#[test]
+fn a_power_cut_at_any_point_of_the_return_leaves_the_old_log_or_none_and_never_the_old_state() {
+    for kept in 0.. {
+        let (mut world, plan) = with_divergent_holder(World::formed_on_disk(5));
+        let last_index = world.node(2).durable.last_index();
+        world.run_until(|world| !world.node(2).unsynced.is_empty());
+        let unsynced = world.node(2).unsynced.iter().flat_map(|(_, records)| records.clone());
+        let records: Vec<Record> = unsynced.collect();
+        assert!(records.iter().any(|record| matches!(record, Record::Reset { .. })));
+        let Some(records) = records.get(..kept) else { return };
+        world.write(2, records);
+        let held = held(&world, 2);
+        let is_old = held.formation != plan.formation && held.has_log();
+        assert!(!is_old || world.node(2).durable.last_index() == last_index, "{kept} records");
+
+        world.restart(2).unwrap();
+        assert!(world.serves(&[1, 2]), "{kept} records");
+        assert_eq!(world.applied(2), ["kept", "probe"], "{kept} records");
+    }
+}
+
+#[test]
+fn a_plan_that_is_applied_halfway_never_makes_two_groups_that_serve() {
+    let mut world = stopped(World::formed(5));
+    let plan = world.plan(1, &[2, 3]);
+    for node_id in [1, 2] {
+        world.apply(node_id, &plan);
+        world.restart(node_id).unwrap();
+    }
+    world.step(1, Event::Connected { peer: plan.awaited[0].identity() });
+    // Nor does it count that node 3 runs with another directory.
+    let emptied = PeerIdentity { node_id: 3, incarnation: Uuid([33; 16]) };
+    world.step(1, Event::Connected { peer: emptied });
+    assert!(!world.serves(&[2, 1]));
+    assert!(
+        problems(&world, 1).contains("started on node 3 at host3:1 ("),
+        "{}",
+        problems(&world, 1)
+    );
+
+    // The source still counts as a replica of the old formation, which another plan continues.
+    let (source, other) = (held(&world, 1), held(&world, 3));
+    assert_eq!((source.formation, source.successor), (other.formation, Some(plan.formation)));
+    assert_eq!((source.predecessors, other.successor), (Vec::new(), None));
+    let second = world.plan(3, &[1, 2]);
+    start(&mut world, &second);
+    assert!(world.serves(&[3, 2, 1]));
+    assert_eq!(voters(&world, 1), [vec![3, 1, 2], vec![4, 5]]);
+}
+
+#[test]
+fn a_replica_that_has_stepped_aside_completes_no_quorum_of_its_old_formation() {
+    let mut world = stopped(World::formed(5));
+    let plan = world.plan(1, &[2]);
+    [1, 2].into_iter().for_each(|node_id| world.apply(node_id, &plan));
+    (1..=4).for_each(|node_id| world.restart(node_id).unwrap());
+    assert!(!world.serves(&[1, 2, 3, 4]));
+    assert!(problems(&world, 2).contains("recovered on another node"));
+}
+
+#[test]
+fn a_replica_returns_as_a_new_member_if_a_later_plan_keeps_its_formation() {
+    let mut world = stopped(World::formed(5));
+    let (plan, formation) = (world.plan(1, &[2]), held(&world, 1).formation);
+    [1, 2].into_iter().for_each(|node_id| world.apply(node_id, &plan));
+    for node_id in 1..=5 {
+        let records = step_aside(&world.node(node_id).durable.recovered(), formation).unwrap();
+        assert_eq!(records.is_empty(), node_id > 2);
+        world.write(node_id, &records);
+        world.restart(node_id).unwrap();
+    }
+    world.run(&[&[1, 2, 3, 4, 5]], 100);
+    assert!(world.serves(&[2, 3, 1]));
+    assert_eq!(world.applied(1), ["kept", "probe"]);
+    assert!(world.status(1).raft_id > 5 && world.status(2).raft_id > 5);
+}
+
+#[test]
+fn a_source_without_a_state_costs_no_other_copy() {
+    let mut world = World::formed_on_disk(3);
+    world.propose(1, "kept");
+    world.settle();
+    (1..=3).for_each(|node_id| world.sync_machine(node_id));
+    world.snapshot_all();
     (1..=3).for_each(|node_id| world.crash(node_id));
+    world.node_mut(1).machine_durable = Default::default();
+    let plan = world.plan(1, &[2]);
+    start(&mut world, &plan);
+    assert!(!world.serves(&[2, 1]));
+    assert_eq!(world.status(1).role, Role::Leader);
+
+    world.crash(2);
+    let second = world.plan(2, &[1]);
+    start(&mut world, &second);
+    assert!(world.serves(&[2, 1]));
+    assert_eq!(world.applied(1), ["kept", "probe"]);
+}
+
+#[test]
+fn a_survivor_keeps_its_log_until_the_state_has_arrived() {
+    let (mut world, _) = with_divergent_holder(World::formed(5));
+    world.run_until(|world| !world.node(1).sends.is_empty());
+    world.sync(2);
+    world.crash(1);
+    world.crash(2);
     world.recover(2);
     world.restart(2).unwrap();
-    world.settle();
-    assert_eq!(world.status(2).role, Role::Leader);
-    let call = world.propose(2, "goes on");
-    world.settle();
-    assert!(world.outcome(call).is_ok());
-    assert_eq!(world.applied(2), ["kept", "goes on"]);
-    assert_eq!(world.node(2).replica.as_ref().unwrap().members().len(), 1);
-
-    // This survives another restart.
-    world.crash(2);
-    world.restart(2).unwrap();
-    world.settle();
-    world.add(super::world::options(4, &[])).unwrap();
-    let added = world.change(2, vec![learner(4)]);
-    for _ in 0..5 {
-        world.settle();
-    }
-    assert!(world.outcome(added).is_ok(), "{:?}", world.outcome(added));
-    assert_eq!(world.applied(4), ["kept", "goes on"]);
+    assert!(world.serves(&[2]));
+    assert_eq!(world.applied(2).len(), 22);
 }
 
 #[test]
-fn calls_on_any_member_wait_until_the_catalog_has_adopted_its_formation() {
-    let mut world = World::formed(3);
-    let own = world.status(1).formation;
-    let name = |world: &mut World, current| {
-        let formations = Formations { current, challenger: own };
-        (1..=3).for_each(|node_id| world.step(node_id, Event::Formations(formations)));
-    };
-    let call = |world: &mut World, text| {
-        let both = |node_id| [world.propose(node_id, text), world.read_index(node_id)];
-        (1..=3).flat_map(both).collect::<Vec<u64>>()
-    };
-    name(&mut world, Uuid([7; 16]));
-    let (early, check) = (call(&mut world, "early"), world.call(2));
-    world.step(2, Event::CheckFitness { completion: check, timeout_ticks: 50 });
-    world.run(&[&[1, 2, 3]], 60);
-    assert!(world.has_succeeded(check));
-    for call in early {
-        assert_eq!(world.code(call), (Code::Timeout, Outcome::Rejected));
-    }
-    assert!(world
-        .status(2)
-        .warning
-        .is_some_and(|it| it.problem.unwrap().kind == crate::ProblemKind::Unadopted));
+fn emptied_nodes_and_replacements_take_the_places_of_the_lost_voters() {
+    let mut world = World::formed_on_disk(3);
+    world.add(on_disk(4, &[])).unwrap();
+    world.change(1, vec![learner(4)]);
+    world.propose(1, "kept");
+    world.run(&[&[1, 2, 3, 4]], 20);
+    (1..=4).for_each(|node_id| world.crash(node_id));
+    let plan = world.plan(1, &[4]);
+    start(&mut world, &plan);
+    assert!(world.serves(&[1, 4]));
+    assert_eq!(voters(&world, 1), [vec![1], vec![2, 3]], "a learner stays one");
 
-    let late = call(&mut world, "late");
-    world.settle();
-    name(&mut world, own);
-    world.settle();
-    assert!(late.into_iter().all(|call| world.has_succeeded(call)));
-    assert_eq!(world.applied(2), ["late"; 3]);
+    let incarnation = Uuid([22; 16]);
+    world.add(ReplicaOptions { incarnation, ..on_disk(2, &[1, 2, 3]) }).unwrap();
+    let peer = PeerIdentity { node_id: 2, incarnation };
+    world.step(1, Event::NodeReturned { peer, address: "host2:1".to_string() });
+    assert!(world.serves(&[1, 4, 2]));
+    assert_eq!(voters(&world, 1), [vec![1, 2], vec![3]]);
+
+    world.change(1, vec![Change::promote(4), Change::remove(3)]);
+    assert!(world.serves(&[1, 2, 4]));
+    assert_eq!(voters(&world, 1), [vec![1, 4, 2], vec![]]);
 }
 
 #[test]
-fn a_replica_that_awaits_its_adoption_completes_no_quorum_for_another_member() {
-    let mut world = World::formed(2);
-    let (own, current) = (world.status(1).formation, Uuid([7; 16]));
-    world.step(2, Event::Formations(Formations { current, challenger: Uuid::NIL }));
-    let calls = [world.propose(1, "split"), world.read_index(1)];
-    world.run(&[&[1, 2]], 60);
-    assert!(calls.into_iter().all(|call| world.outcome(call).is_err()));
-
-    world.step(2, Event::Formations(Formations { current: own, challenger: Uuid::NIL }));
+fn a_second_recovery_keeps_the_places_that_the_first_has_not_filled() {
+    let (mut world, first) = with_divergent_holder(World::formed(5));
     assert!(world.serves(&[1, 2]));
+    [1, 2].into_iter().for_each(|node_id| world.crash(node_id));
+    world.recover(2);
+    world.restart(2).unwrap();
+    assert!(world.serves(&[2]));
+    assert_eq!(voters(&world, 2), [vec![2], vec![1, 3, 4, 5]]);
+    assert_eq!(held(&world, 2).predecessors[1..], [first.formation]);
+}
+
+#[test]
+fn an_interrupted_plan_can_be_applied_again() {
+    for kept in 0.. {
+        let mut world = stopped(World::formed(5));
+        let (plan, before) = (world.plan(1, &[2]), held(&world, 1));
+        let records = world.records_of(1, &plan);
+        let Some(records) = records.get(..kept) else { return };
+        world.write(1, records);
+        let torn = held(&world, 1);
+        assert_eq!((torn.formation, torn.successor.is_some()), (before.formation, kept > 0));
+        start(&mut world, &plan);
+        assert!(world.serves(&[1, 2]), "{kept} records");
+        assert_eq!(world.applied(2), ["kept", "probe"]);
+        assert_eq!(held(&world, 2).predecessors, [before.formation]);
+    }
+}
+
+#[test]
+fn a_group_begins_with_given_commands_in_place_of_a_log_or_without_one() {
+    let commands = [Bytes::from("one"), Bytes::from("two")];
+    for (has_log, kept) in (0..=7).flat_map(|kept| [(true, kept), (false, kept)]) {
+        let mut world = stopped(World::formed(5));
+        let plan = world.plan(1, &[2]);
+        if !has_log {
+            world.node_mut(1).durable = LogModel::default();
+        }
+        let records = |world: &World| {
+            begin_with(&world.node(1).durable.recovered(), &commands, 0, &plan).unwrap()
+        };
+        world.write(1, &records(&world)[..kept]);
+        assert_eq!(held(&world, 1).has_log(), kept == 7 || kept == 0 && has_log);
+        world.write(1, &records(&world));
+        start(&mut world, &plan);
+        assert!(world.serves(&[1, 2]), "{kept} records");
+        assert_eq!(world.applied(2), ["one", "two", "probe"]);
+    }
+}
+
+#[test]
+fn a_replica_that_was_restoring_a_snapshot_can_be_the_source() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    world.propose(1, "kept");
+    world.settle();
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    world.run(&[&[1, 2]], 80);
+    world.restart(3).unwrap();
+    world.run_until(|world| world.node(3).durable.unrestored.is_some());
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    let plan = world.plan(3, &[2]);
+    start(&mut world, &plan);
+    assert!(world.serves(&[3, 2]));
+    assert_eq!(world.applied(2), ["kept", "probe"]);
 }
 
 #[test]
@@ -87,14 +300,12 @@ fn a_new_member_joins_although_the_newest_snapshot_names_the_lost_members() {
     let mut world = World::formed(3);
     world.propose(1, "kept");
     world.settle();
-    let completion = world.call(2);
-    world.step(2, Event::TakeSnapshot { completion });
-    world.settle();
+    world.snapshot_all();
     (1..=3).for_each(|node_id| world.crash(node_id));
     world.recover(2);
     world.restart(2).unwrap();
     world.settle();
-    world.add(super::world::options(4, &[])).unwrap();
+    world.add(options(4, &[])).unwrap();
     world.change(2, vec![learner(4)]);
     world.propose(2, "goes on");
     (0..10).for_each(|_| world.settle());
@@ -119,6 +330,8 @@ fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit()
     let durable = &mut world.node_mut(2).durable;
     (durable.membership, durable.hard_state.commit) = (before.membership, before.hard_state.commit);
     (1..=3).for_each(|node_id| world.crash(node_id));
+    let found = memberships(&world.node(2).durable.recovered(), &Reader(world.node(2).log.clone()));
+    assert_eq!(found.unwrap().unwrap().map(|it| it.is_joint()), [true, false]);
     world.recover(2);
     world.restart(2).unwrap();
     world.settle();
@@ -126,100 +339,17 @@ fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit()
 }
 
 #[test]
-fn the_former_members_stop_instead_of_continuing_without_it() {
-    let mut world = World::formed(3);
-    (1..=3).for_each(|node_id| world.crash(node_id));
-    world.recover(1);
-    (1..=3).for_each(|node_id| world.restart(node_id).unwrap());
-    for _ in 0..60 {
-        world.settle();
-    }
-    assert_eq!(world.status(1).role, Role::Leader);
-    for node_id in [2, 3] {
-        let failure = world.status(node_id).failure.expect("it has stopped");
-        assert_eq!(failure.code, Code::WrongIdentity);
-        assert!(failure.message.contains("recovered without this member"), "{failure}");
-    }
-}
-
-#[test]
-fn a_node_that_was_recovered_by_mistake_stops_no_other_member() {
-    let mut world = World::formed(3);
-    for _ in 0..40 {
-        world.settle();
-    }
-    world.crash(3);
-    world.recover(3);
-    world.restart(3).unwrap();
-    for _ in 0..40 {
-        world.settle();
-    }
-    let call = world.propose(2, "goes on");
-    world.settle();
-    assert!(world.outcome(call).is_ok());
-    assert_eq!(world.applied(1), ["goes on"]);
-    for node_id in 1..=3 {
-        let warning = world.status(node_id).warning.expect("all members of both sides warn");
-        assert_eq!(warning.problem.unwrap().kind, crate::ProblemKind::SecondGroup);
-    }
-    world.crash(3);
-    (0..110).for_each(|_| world.settle());
-    assert!(world.status(1).warning.is_none() && world.status(2).warning.is_none());
-}
-
-#[test]
 fn a_group_that_never_formed_cannot_be_recovered() {
+    let plan = stopped(World::formed(5)).plan(1, &[]);
     let mut world = World::of(3);
     world.settle_without(3);
     world.crash(1);
-    let refused =
-        recover_alone(&world.node(1).durable.recovered(), &Reader(world.node(1).log.clone()), 1, 0)
-            .unwrap_err();
-    assert_eq!(refused.code, Code::MembershipInvalid);
+    let (group, reader) = (world.node(1).durable.recovered(), Reader(world.node(1).log.clone()));
+    assert_eq!(continue_from(&group, &reader, &plan).unwrap_err().code, Code::MembershipInvalid);
 }
 
 #[test]
-fn a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node() {
-    let mut world = World::formed(3);
-    world.run(&[&[1, 2, 3]], 5);
-    world.crash(2);
-    world.run(&[&[1], &[3]], 200);
-    world.crash(1);
-    world.recover(1);
-    world.restart(1).unwrap();
-    world.run(&[&[1, 3]], 30);
-    let failure = world.status(3).failure.expect("it has stopped");
-    assert!(failure.message.contains("recovered without this member, on node 1"), "{failure}");
-    // Otherwise it could elect a leader with node 2, while node 1 is out of reach.
-    world.crash(3);
-    assert_eq!(world.restart(3).unwrap_err().message, failure.message);
-}
-
-#[test]
-fn a_restart_does_not_stop_a_group_that_has_gone_on_after_a_mistaken_recovery() {
-    let mut world = World::formed(3);
-    world.run(&[&[1, 2, 3]], 20);
-    world.crash(3);
-    world.recover(3);
-    world.restart(3).unwrap();
-    world.run(&[&[1, 2, 3]], 40);
-    for node_id in [1, 2] {
-        world.crash(node_id);
-        world.restart(node_id).unwrap();
-    }
-    assert!(world.serves(&[3, 1, 2]));
-
-    // Once the mistake is cleaned up, a real recovery stops them as before.
-    world.run(&[&[1, 2]], 150);
-    world.crash(1);
-    world.recover(1);
-    world.restart(1).unwrap();
-    world.run(&[&[1, 2]], 150);
-    assert_eq!(world.status(2).failure.map(|failure| failure.code), Some(Code::WrongIdentity));
-}
-
-#[test]
-fn the_log_of_a_recovered_group_ends_after_those_of_the_lost_members() {
+fn the_terms_of_a_recovered_group_follow_those_of_the_lost_members() {
     let mut world = World::formed(3);
     world.crash(1);
     for _ in 0..3 {

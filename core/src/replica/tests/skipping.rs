@@ -129,14 +129,6 @@ fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the
     let repeated = skip(&mut world, 3, index);
     let refusal = world.outcome(repeated).clone().unwrap_err();
     assert!(refusal.message.contains("may have its effect"), "{refusal}");
-
-    // A member that the recovery has left behind no longer speaks for the group.
-    world.restart(1).unwrap();
-    world.run_until(|world| {
-        world.status(1).role == Role::Stopped && world.status(1).commit_index == 0
-    });
-    let repeated = skip(&mut world, 1, index);
-    assert!(world.outcome(repeated).is_err());
 }
 
 /// Skips the entry at `index`, and recovers the group on node 3 before that gets another state.

@@ -1,9 +1,9 @@
 //! A barrier that crosses the end of a segment is written in pieces, and a crash may keep any
 //! prefix of its records.
 
-use super::world::{learner, options, Reader, World};
+use super::world::{learner, options, World};
 use crate::log::Record;
-use crate::replica::{recover_alone, Event, PeerIdentity};
+use crate::replica::{Event, PeerIdentity};
 use crate::types::change::Change;
 use crate::types::ids::{NodeId, RaftId};
 
@@ -110,19 +110,5 @@ fn a_replica_starts_after_any_prefix_of_a_snapshot_and_the_entries_that_came_wit
         restart_with(&mut world, 3, records);
         world.run(&[&[1, 2, 3]], 20);
         assert_eq!(world.applied(3), ["a", "b"]);
-    }
-}
-
-#[test]
-fn an_interrupted_recovery_leaves_no_second_quorum_in_the_old_formation() {
-    for kept in 1.. {
-        let mut world = World::formed(3);
-        world.crash(3);
-        let node = world.node(3);
-        let records = recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), 3, 0);
-        let records = records.unwrap();
-        let Some(records) = records.get(..kept) else { return };
-        restart_with(&mut world, 3, records);
-        assert_ne!(world.status(3).formation, world.status(1).formation, "{kept} records");
     }
 }

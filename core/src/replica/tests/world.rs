@@ -14,6 +14,7 @@ use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::*;
 use crate::replica::{MemoryShares, OversizedEntry};
 use crate::types::change::Change;
+use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
@@ -151,6 +152,7 @@ pub struct Node {
     pub work: VecDeque<MachineWork>,
     pub reads: Vec<(Index, Index, u64)>,
     pub sends: Vec<SendSnapshot>,
+    pub fetch: Option<Fetch>,
     pub machine: Machine,
     /// The state of an on-disk state machine that survives a crash.
     pub machine_durable: Machine,
@@ -187,6 +189,8 @@ pub struct World {
     pub scarcity: Option<Chance>,
     /// Otherwise the time for which a leader may withhold its commit index ends at once.
     pub delays_commits: bool,
+    /// How many recoveries were planned.
+    pub plans: u8,
 }
 
 fn drain_with_little_memory(
@@ -231,7 +235,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     ReplicaOptions {
         group: group.into(),
         log_bytes_max: u64::MAX,
-        formations: None,
+        is_catalog: false,
         charter: None,
         node: node.into(),
         incarnation: Uuid([node_id as u8; 16]),
@@ -333,6 +337,7 @@ impl World {
             work: VecDeque::new(),
             reads: Vec::new(),
             sends: Vec::new(),
+            fetch: None,
             machine: Machine::default(),
             machine_durable: Machine::default(),
             store: BTreeMap::new(),
@@ -390,6 +395,7 @@ impl World {
         node.work.extend(effects.work);
         node.reads.extend(effects.reads);
         node.sends.extend(effects.send_snapshots);
+        node.fetch = effects.fetch.or(node.fetch.take());
         node.done.extend(effects.completions);
         node.group_events.extend(effects.group_events);
         if let Some(peers) = effects.peers {
@@ -562,7 +568,9 @@ impl World {
     pub fn run_until(&mut self, holds: impl Fn(&World) -> bool) {
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
         while !holds(self) {
-            let mut act = |id: &NodeId| self.sync(*id) || self.work(*id) || self.transfer(*id);
+            let mut act = |id: &NodeId| {
+                self.sync(*id) || self.work(*id) || self.read(*id) || self.transfer(*id)
+            };
             if !nodes.iter().any(&mut act) {
                 match self.network.pop_front() {
                     Some(packet) => self.deliver(packet),
@@ -770,6 +778,7 @@ impl World {
         node.work.clear();
         node.reads.clear();
         node.sends.clear();
+        node.fetch = None;
         *node.log.lock().unwrap() = node.durable.clone();
         node.machine = match node.options.machine_kind {
             MachineKind::OnDisk => node.machine_durable.clone(),
@@ -778,12 +787,46 @@ impl World {
         self.network.retain(|packet| packet.from != node_id && packet.to != node_id);
     }
 
-    /// Makes a stopped node the only member, as `raftctl recover` does.
+    /// Recovers the group from a stopped node, as if all others were lost.
     pub fn recover(&mut self, node_id: NodeId) {
-        let node = self.node_mut(node_id);
-        let records =
-            recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), node_id, 0);
-        records.unwrap().iter().for_each(|record| node.durable.apply(record));
+        let plan = self.plan(node_id, &[]);
+        self.apply(node_id, &plan);
+    }
+
+    /// A recovery from the log of `source`, which the nodes `others` have survived too.
+    pub fn plan(&mut self, source: NodeId, others: &[NodeId]) -> Succession {
+        self.plans += 1;
+        let site = |node_id: &NodeId| Site {
+            node_id: *node_id,
+            incarnation: self.node(*node_id).options.incarnation.0,
+            address: format!("host{node_id}:1"),
+        };
+        let log = self.node(source).durable.clone();
+        let found = memberships(&log.recovered(), &Reader(Arc::new(Mutex::new(log))));
+        let [_, last] = found.unwrap().expect("the source has a log");
+        let formation = Uuid([0x80 + self.plans; 16]);
+        Succession::new(formation, site(&source), &last, others.iter().map(site).collect())
+    }
+
+    /// What a plan has yet to write on a stopped node.
+    pub fn records_of(&self, node_id: NodeId, plan: &Succession) -> Vec<Record> {
+        let node = self.node(node_id);
+        let records = match node_id == plan.source.node_id {
+            true => continue_from(&node.durable.recovered(), &Reader(node.log.clone()), plan),
+            false => step_aside(&node.durable.recovered(), plan.formation),
+        };
+        records.unwrap()
+    }
+
+    /// Stops a node, and applies a plan there.
+    pub fn apply(&mut self, node_id: NodeId, plan: &Succession) {
+        self.crash(node_id);
+        self.write(node_id, &self.records_of(node_id, plan));
+    }
+
+    /// Appends to the log of a stopped node.
+    pub fn write(&mut self, node_id: NodeId, records: &[Record]) {
+        records.iter().for_each(|record| self.node_mut(node_id).durable.apply(record));
         self.crash(node_id);
     }
 

@@ -16,7 +16,7 @@ use crate::machine::ThreadPool;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Indexes, Wanted, FORMATION_INDEX};
-use crate::types::charter::{Charter, Formations, Generation, Mandate};
+use crate::types::charter::{Charter, Generation};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
@@ -36,8 +36,6 @@ pub(crate) struct GroupHandle {
     pub(crate) options: Arc<GroupOptions>,
     /// `None` unless a catalog has started the group.
     pub(crate) charter: Option<Arc<Charter>>,
-    /// Nil without a charter.
-    formations: Mutex<Formations>,
     pub(crate) proposal_timeout_ticks: u64,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
@@ -157,7 +155,6 @@ impl GroupHandle {
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options: Arc::new(options),
             charter: None,
-            formations: Mutex::default(),
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),
@@ -181,13 +178,10 @@ impl GroupHandle {
         system: Arc<dyn System>,
         budget: Arc<Budget>,
         threads: ThreadPool,
-        mandate: Option<Mandate>,
+        charter: Option<Arc<Charter>>,
     ) -> GroupHandle {
-        let (charter, formations) = mandate.map(|it| (it.charter, it.formations)).unzip();
-        let formations = Mutex::new(formations.unwrap_or_default());
         let pending_bytes = PendingBytes::new(self.key, threads, budget).into();
-        let group =
-            GroupHandle { pending_bytes, charter, formations, system: Some(system), ..self };
+        let group = GroupHandle { pending_bytes, charter, system: Some(system), ..self };
         group.note_problems(&mut group.view());
         group
     }
@@ -219,15 +213,6 @@ impl GroupHandle {
     /// The generation that a catalog has given the group; 0 if none has started it.
     pub(crate) fn generation(&self) -> Generation {
         self.charter.as_ref().map_or(0, |charter| charter.generation)
-    }
-
-    /// `None` unless a catalog has started the group.
-    pub(crate) fn formations(&self) -> Option<Formations> {
-        self.charter.as_ref().map(|_| *self.formations.lock())
-    }
-
-    pub(crate) fn set_formations(&self, formations: Formations) {
-        *self.formations.lock() = formations;
     }
 
     /// Whether the replica has applied an entry, or was removed and has no need to.
@@ -342,11 +327,9 @@ impl GroupHandle {
         status
     }
 
-    /// The current term, if this replica leads the group, and does not await its adoption.
+    /// The current term, if this replica leads the group.
     pub(crate) fn leader_term(&self) -> Option<Term> {
-        let (formations, view) = (self.formations(), self.view());
-        view.leader_term()
-            .filter(|_| formations.is_none_or(|it| it.current == view.status.formation))
+        self.view().leader_term()
     }
 
     pub(crate) fn publish_backups(&self, backups: BackupReport) {
@@ -368,10 +351,6 @@ impl GroupHandle {
 
     pub(crate) fn was_removed(&self) -> bool {
         self.view().condition.as_ref().is_some_and(|condition| condition.was_removed)
-    }
-
-    pub(crate) fn hears_leader(&self) -> bool {
-        self.view().condition.as_ref().is_some_and(|condition| condition.hears_leader)
     }
 
     pub(crate) fn is_restoring(&self) -> bool {
@@ -632,20 +611,6 @@ mod tests {
         group.reserve(1, 4).expect("a refused call takes no room");
         group.release(1, 6);
         group.reserve(1, 6).expect("a completed call gives its room back");
-    }
-
-    #[test]
-    fn a_leader_that_awaits_its_adoption_runs_no_backup_schedule() {
-        let charter = Charter { generation: 1, founders: Vec::new(), machine_version: 0 };
-        let group = GroupHandle::new(1, GroupOptions::default(), 100);
-        let (group, own) =
-            (GroupHandle { charter: Some(charter.into()), ..group }, crate::Uuid([7; 16]));
-        let status = GroupStatus { role: Role::Leader, term: 5, ..GroupStatus::default() };
-        group.publish(GroupStatus { formation: own, ..status });
-        group.set_formations(Formations { challenger: own, ..Formations::default() });
-        assert_eq!(group.leader_term(), None);
-        group.set_formations(Formations { current: own, ..Formations::default() });
-        assert_eq!(group.leader_term(), Some(5));
     }
 
     #[test]

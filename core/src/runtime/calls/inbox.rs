@@ -15,7 +15,7 @@ use super::{closed, Done, GroupKey};
 use crate::machine::{Machine, MachineKind, MachineResult, Opened, RequestHandler, ThreadPool};
 use crate::os::lock::Mutex;
 use crate::replica::{
-    ChangeRequest, Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
+    ChangeRequest, Event, Fetched, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
 };
 use crate::snapshot::Audit;
 use crate::transport::{CallId, DialRequest, SuppliedSocket};
@@ -89,10 +89,10 @@ pub(crate) enum Command {
         key: GroupKey,
         answer: MachineAnswer,
     },
-    /// The backup that a new group begins with is on this node, or could not be fetched.
+    /// A background job has read the archives of a group that has not formed.
     FetchedBackup {
         key: GroupKey,
-        fetched: Result<InitialState>,
+        fetched: Result<Fetched>,
     },
     /// Continue a backup with the state machine's current state.
     BackUp {

@@ -58,6 +58,7 @@ pub(in crate::runtime) fn make_event_loop(
 pub(in crate::runtime) fn transport_options(
     options: &NodeOptions,
     identity: &Identity,
+    storage: &Storage,
     secret: Secret,
     security: Option<Arc<Security>>,
     seed: u64,
@@ -66,6 +67,7 @@ pub(in crate::runtime) fn transport_options(
     let mut transport = TransportOptions::new(&identity.cluster, peer);
     transport.openings = identity.openings.clone();
     transport.secret = Some(secret);
+    transport.recoveries = storage.recoveries.clone();
     transport.advertised_address = options.advertised_address.clone();
     transport.listen_address = options.listen_address.clone();
     transport.security = security;

@@ -57,7 +57,7 @@ impl Openings {
             group,
             log_bytes_max,
             charter: hosted.handle().charter.clone(),
-            formations: hosted.handle().formations(),
+            is_catalog: node.handlers().catalog() == Some(hosted.id()),
             node: node.options_of_replicas().clone(),
             incarnation: node.identity().incarnation,
             boot_counter: node.identity().boot_counter,

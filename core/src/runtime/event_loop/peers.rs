@@ -218,6 +218,7 @@ impl Peers {
                 self.node.monitor().observe_round_trip(node_id, length);
             }
         }
+        self.report_awaited_nodes(groups);
         self.silent_ticks.values_mut().for_each(|ticks| *ticks += 1);
         let silent = self.silent_ticks.iter().filter(|(_, ticks)| **ticks > election_ticks);
         groups.set_dial_failures(self.dial_failures(), silent.map(|(peer, _)| *peer).collect());
@@ -239,6 +240,18 @@ impl Peers {
         self.node
             .monitor()
             .set_reachable_nodes(connected.into_iter().filter_map(with_space).collect());
+    }
+
+    /// Tells the sources of recovered groups which of the other survivors are connected.
+    fn report_awaited_nodes(&self, groups: &mut Groups) {
+        let awaited = groups
+            .awake_replicas()
+            .flat_map(|(key, replica)| replica.awaited_nodes().map(move |peer| (key, peer)));
+        let connected =
+            awaited.filter(|(_, peer)| self.network.connected_nodes().any(|it| it == *peer));
+        for (key, peer) in Vec::from_iter(connected) {
+            groups.step(key, Event::Connected { peer });
+        }
     }
 
     /// Why nodes cannot be reached.

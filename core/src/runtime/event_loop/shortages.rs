@@ -45,7 +45,6 @@ impl Shortages {
         errors.extend(disk.log().temporary_failure().cloned());
         errors.extend(network.shortage().cloned());
         errors.extend(self.node.control().shortage());
-        errors.extend(self.node.backups().delayed_fetches.lock().values().cloned());
         errors.extend(self.node.transfers().shortage());
         if let (Some(store), None) = (self.node.checkpoint_store(), disk.failure()) {
             store.probe();

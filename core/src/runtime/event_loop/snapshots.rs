@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::groups::{Groups, HostedGroup, Stage};
 use crate::machine::MachineKind;
-use crate::replica::{Event, InitialState};
+use crate::replica::{Event, Fetch, Fetched, InitialState};
 use crate::runtime::calls::backup_call::BackupCall;
 use crate::runtime::calls::completions::{Call, Callback};
 use crate::runtime::calls::inbox::Command;
@@ -16,12 +16,11 @@ use crate::runtime::calls::saving_state::SavingState;
 use crate::runtime::calls::GroupKey;
 use crate::runtime::machine::queue::Work;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::snapshots::fetch::fetch_backup;
 use crate::runtime::supervisor::Lane;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
-/// Continues a backup after its archive has been read.
+/// Continues a backup after its linearizable read.
 pub fn back_up(node: &NodeHandle, groups: &mut Groups, key: GroupKey, mut call: Box<BackupCall>) {
     // If the group has stopped, the call is dropped, which fails it.
     let Some(hosted) = groups.get_mut(key) else { return };
@@ -35,24 +34,16 @@ pub fn back_up(node: &NodeHandle, groups: &mut Groups, key: GroupKey, mut call: 
         Stage::Queued | Stage::WaitingForDisk | Stage::Opening => return call.finish(no_state()),
         Stage::Failed => return,
     };
-    if let Err(error) =
-        replica.check_not_diverged().and_then(|()| call.check_formation(&replica.status()))
-    {
+    let Some(point) = point else { return call.finish(no_state()) };
+    let formation = replica.status().formation;
+    if let Err(error) = replica.check_not_diverged().and_then(|()| call.admit(formation, &point)) {
         return call.finish(Err(error));
     }
-    let Some(point) = point else { return call.finish(no_state()) };
-    let kind = hosted.queue().kind;
-    if let Some(result) = call
-        .unchanged(
-            &point,
-            |index| replica.term_of(index),
-            |index| replica.are_states_consistent_at(index),
-        )
-        .transpose()
-    {
-        return call.finish(result);
+    let is_sound = |index| replica.are_states_consistent_at(index);
+    if let Some(backup) = call.unchanged(&point, |index| replica.term_of(index), is_sound) {
+        return call.finish(Ok(backup));
     }
-    call.set_id(point.snapshot);
+    let kind = hosted.queue().kind;
     let backups = node.backups().clone();
     if kind == MachineKind::OnDisk {
         let write = Work::task(move |queue| backups.write_state(queue, call, point));
@@ -94,31 +85,25 @@ pub fn save_state(node: &NodeHandle, hosted: &mut HostedGroup, saving: SavingSta
     }
 }
 
-/// Copies the backup that a new group begins with to this node, on a background thread.
-pub fn fetch_initial_state(node: &Arc<NodeHandle>, hosted: &HostedGroup) {
+/// Reads the archives of a group that has not formed, on a background thread.
+pub fn fetch(node: &Arc<NodeHandle>, hosted: &HostedGroup, fetch: Fetch) {
     let (of_job, group, kind) = (node.clone(), hosted.handle().clone(), hosted.queue().kind);
-    let Some(archive) = group.options.restore_from.clone() else { return };
-    let archive = node.archive(archive);
-    node.supervisor().run(Lane::Backup, "the copy of a backup", move |_| {
-        let fetched = fetch_backup(of_job.backups(), &group, &archive, kind);
+    node.supervisor().run(Lane::Fetch, "the search for a backup, or its copy", move |_| {
+        let fetched = of_job.archives_of(&group).fetch(&fetch, kind);
         // This fails only after close, when the result is no longer needed.
         let _ = of_job.command(Command::FetchedBackup { key: group.key, fetched });
     });
 }
 
-pub fn on_fetched(
-    node: &NodeHandle,
-    groups: &mut Groups,
-    key: GroupKey,
-    result: Result<InitialState>,
-) {
+pub fn on_fetched(node: &NodeHandle, groups: &mut Groups, key: GroupKey, result: Result<Fetched>) {
     let Some(hosted) = groups.get_mut(key) else { return };
     match result {
-        // The snapshot is deleted unless the group begins with it.
-        Ok(InitialState { snapshot, .. }) if !hosted.offer(snapshot) => {
+        // The snapshot is deleted unless the group begins with it. If another one is kept, the
+        // replica has joined a leader meanwhile.
+        Ok(Fetched::Backup(InitialState { snapshot, .. })) if !hosted.offer(snapshot) => {
             delete_if_unused(node, hosted, snapshot);
         }
-        result => groups.step(key, Event::BackupFetched { result }),
+        result => groups.step(key, Event::Fetched { result }),
     }
 }
 

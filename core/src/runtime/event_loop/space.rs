@@ -141,7 +141,7 @@ impl Space {
     /// The group that may append `bytes` although the log is full: the catalog's, without which no
     /// replica could be deleted or moved away.
     fn exempt_group(&self, log: &Log, groups: &Groups, bytes: u64) -> Option<GroupKey> {
-        let key = groups.key_of(self.node.handlers().group_that_frees_space()?)?;
+        let key = groups.key_of(self.node.handlers().catalog()?)?;
         log.has_spare_for(self.queued.get(&key).unwrap_or(&0) + bytes).then_some(key)
     }
 

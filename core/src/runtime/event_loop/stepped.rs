@@ -21,7 +21,7 @@ use crate::log::{CheckpointPlace, FinishedBarrier, Log, LogStatus, RecoveredGrou
 use crate::options::NodeOptions;
 use crate::snapshot::BlockSizes;
 use crate::transport::{Sockets, Transport};
-use crate::types::error::Result;
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, RaftId};
 
 /// Everything outside the node.
@@ -50,12 +50,21 @@ pub struct SteppedNode {
     event_loop: EventLoop,
     machines: Option<Arc<Latch>>,
     timers: Arc<Timers>,
-    _remains: Remains,
+    remains: Remains,
 }
 
 /// Frees a node that has crashed. The tasks that wait for its timers and calls hold the node, and
 /// it holds them.
 struct Remains(Arc<NodeHandle>);
+
+impl Remains {
+    fn end_groups(&self) {
+        for group in self.0.groups() {
+            group.put_out_of_service(Error::rejected(Code::Closed, "the node has crashed"));
+            drop(group.set_ended());
+        }
+    }
+}
 
 impl Drop for Remains {
     fn drop(&mut self) {
@@ -64,7 +73,7 @@ impl Drop for Remains {
         self.0.control().poller().clear();
         self.0.transfers().cancel_all();
         self.0.inbox().take(&mut Default::default());
-        self.0.groups().iter().for_each(|group| drop(group.set_ended()));
+        self.end_groups();
         drop(self.0.completions().try_take());
     }
 }
@@ -88,17 +97,18 @@ impl SteppedNode {
         identity.begin_opening(&*data_disk, storage.opening(&mut random))?;
         let secret = Secret::new(std::array::from_fn(|_| random.next() as u8));
         let secret = Secret::load_or_store(&*data_disk, secret)?;
-        let mut transport = transport_options(&options, &identity, secret, None, random.next());
+        let mut transport =
+            transport_options(&options, &identity, &storage, secret, None, random.next());
         transport.advertised_address = address.clone();
         let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
         let mut event_loop = make_event_loop(options, identity, storage, connected, random);
         event_loop.parts_mut().0.wake_one_per_tick();
-        let (timers, _remains) =
+        let (timers, remains) =
             (event_loop.node().timers().clone(), Remains(event_loop.node().clone()));
         timers.leave_to_simulator(event_loop.node().inbox().clone());
         event_loop.node().control().poller().leave_to_simulator(event_loop.node().inbox().clone());
-        Ok(SteppedNode { event_loop, machines: None, timers, _remains })
+        Ok(SteppedNode { event_loop, machines: None, timers, remains })
     }
 
     pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
@@ -107,6 +117,12 @@ impl SteppedNode {
 
     pub fn set_observer(&mut self, observer: Observer) {
         self.event_loop.parts_mut().1.set_observer(observer);
+    }
+
+    /// Ends the groups of a node that has crashed, so that the work that lasts as long as they do
+    /// returns.
+    pub fn end_groups(&self) {
+        self.remains.end_groups();
     }
 
     /// The groups that are in the log but not running.

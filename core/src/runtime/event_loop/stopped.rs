@@ -5,9 +5,9 @@
 //! otherwise take an old snapshot for its own.
 //!
 //! If a catalog has evicted the replica, the program then deletes its state. A tombstone records
-//! that obligation before the deletion begins, because a catalog that is recovered may lose the
-//! eviction. The id does not start until the obligation has ended. So whatever the program keeps
-//! under the id meanwhile is the remains of that replica, and the log has only the tombstone.
+//! that obligation before the deletion begins, so that a recovery can rebuild the eviction. The id
+//! does not start until the obligation has ended. So whatever the program keeps under the id
+//! meanwhile is the remains of that replica, and the log has only the tombstone.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::groups::{Groups, HostedGroup};
 use crate::deliberate::{is_on, Bug};
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::replica::{
-    exemption, is_tombstone, tombstone, undeleted_state, with_undeleted_state, Exemption, HeldGroup,
+    is_tombstone, tombstone, undeleted_state, with_deletion, with_undeleted_state, HeldGroup,
 };
 use crate::runtime::calls::inbox::Command;
 use crate::runtime::calls::Done;
@@ -148,9 +148,8 @@ impl StoppedGroups {
     }
 
     /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
-    /// `GroupNotFound` means that the id belongs to another group here, or to a later replica, and
-    /// `Busy` that it is meant, but still runs or is in use.
-    /// Returns whether the deletion has begun.
+    /// `GroupNotFound` means that the id belongs to another group here, and `Busy` that it is
+    /// meant, but still runs or is in use. Returns whether the deletion has begun.
     pub fn forget(
         &mut self,
         disk: &mut Disk,
@@ -179,6 +178,7 @@ impl StoppedGroups {
         group_id: GroupId,
         evicted: Option<Evicted>,
     ) -> Result<()> {
+        let is_deleted = evicted.as_ref().is_some_and(|it| it.is_deleted);
         let state = evicted.map(|Evicted { generation, data, .. }| {
             let has_room = data.len() <= FULL_LOG_DATA_BYTES_MAX || !disk.log().status().full;
             UndeletedState { generation, data: has_room.then_some(data) }
@@ -194,6 +194,7 @@ impl StoppedGroups {
         };
         let incarnation = self.node.identity().incarnation;
         let meta = with_undeleted_state(tombstone(held)?.as_deref(), incarnation, state)?;
+        let meta = if is_deleted { meta.as_deref().map(with_deletion).transpose()? } else { meta };
         let remains = disk.log_mut().forget_group(held, meta);
         // A deletion is shown as the meta that remains, which may be empty.
         let meta = remains.as_ref().map(|it| it.meta.clone()).unwrap_or_default();
@@ -252,7 +253,7 @@ impl StoppedGroups {
         }
     }
 
-    /// **Errors**: `GroupNotFound` or `GroupExists` if what the node holds is not what is evicted.
+    /// **Errors**: `GroupNotFound` if what the node holds is not what is evicted.
     fn check_evicted(&self, running: &Groups, group_id: GroupId, evicted: &Evicted) -> Result<()> {
         let running = running.key_of(group_id).and_then(|key| running.get(key));
         let log = running.and_then(HostedGroup::held).or(self.held(group_id));
@@ -262,23 +263,13 @@ impl StoppedGroups {
         let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
             _ if self.awaits_deletion(group_id, generation) => false,
             0 => !is_unused && !is_over,
-            // An earlier one has had its own eviction, unless the catalog has lost it.
+            // An earlier one has its own eviction, unless another directory has carried that out.
             held => held > generation || held < generation && !is_over,
         };
         if is_foreign {
             return refuse(group_id, Code::GroupNotFound, "is another group on this node");
         }
-        match log.zip(held).and_then(|(log, held)| exemption(log, &held, evicted)) {
-            None => Ok(()),
-            Some(Exemption::HasRejoined) => {
-                refuse(group_id, Code::GroupNotFound, "has a later replica on this node")
-            }
-            Some(Exemption::WasRecovered) => {
-                let why = "was recovered, but the catalog has moved it off this node without \
-                           adopting this replica. Its data is kept";
-                refuse(group_id, Code::GroupExists, why)
-            }
-        }
+        Ok(())
     }
 
     fn check_forgettable(

@@ -20,7 +20,7 @@ use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::PeerIdentity;
 use crate::snapshot::BlockSizes;
 use crate::transport::{TcpSockets, TransportOptions};
-use crate::types::error::{Code, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::message::Completion;
 use crate::Bytes;
@@ -120,7 +120,16 @@ impl Stepped {
     }
 
     fn result(&mut self, receiver: &Receiver<Result<Completion>>) -> Result<Completion> {
+        self.result_unless(receiver, || None)
+    }
+
+    fn result_unless(
+        &mut self,
+        receiver: &Receiver<Result<Completion>>,
+        failure: impl Fn() -> Option<Error>,
+    ) -> Result<Completion> {
         for _ in 0..TURNS_MAX {
+            failure().map_or(Ok(()), Err)?;
             if let Some(barrier) = self.turn() {
                 self.run(barrier);
             }

@@ -19,6 +19,7 @@ use super::super::machine::threads::MachineThreads;
 use super::super::memory::Budget;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::backup_schedule::BackupSchedule;
+use super::super::snapshots::fetch::Archives;
 use super::super::snapshots::program_storage::ProgramStorage;
 use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::transfers::Transfers;
@@ -43,7 +44,7 @@ use crate::os::socket::OwnedSocket;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
-use crate::types::charter::{Evicted, Generation, Mandate};
+use crate::types::charter::{Charter, Evicted, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::status::{Health, NodeStatus};
@@ -162,12 +163,10 @@ impl NodeHandle {
             cluster: identity.cluster.clone(),
             store: snapshots.clone(),
             supervisor: supervisor.clone(),
-            delayed_fetches: Mutex::default(),
             inbox: inbox.clone(),
             system: system.clone(),
         });
-        let backup_schedule =
-            BackupSchedule::new(&identity, &options.directory, &backups, &completions);
+        let backup_schedule = BackupSchedule::new(&backups, &completions);
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
         let machine_snapshots = MachineSnapshots::new(store, supervisor.clone(), has_storage);
         // The inbox holds groups, which hold the budget.
@@ -244,7 +243,7 @@ impl NodeHandle {
     pub(crate) fn start_group(
         &self,
         options: GroupOptions,
-        mandate: Option<Mandate>,
+        charter: Option<Arc<Charter>>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
         self.check_not_barred(options.group_id)?;
@@ -252,7 +251,7 @@ impl NodeHandle {
         let key = self.groups.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.config.options.tick_ms);
         let mut group =
-            group.on_node(self.system.clone(), self.groups.budget.clone(), machine.pool, mandate);
+            group.on_node(self.system.clone(), self.groups.budget.clone(), machine.pool, charter);
         group.metrics = Arc::new(GroupMetrics::new(self.groups.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.
@@ -268,8 +267,8 @@ impl NodeHandle {
         Ok(group)
     }
 
-    /// Continues a backup after its linearizable `read`, without which a member that is cut off
-    /// would report backups of an old state as successful.
+    /// Continues a backup after a first linearizable `read`, which spares the archive the calls of
+    /// a member that is cut off.
     pub(crate) fn back_up(
         &self,
         group: Arc<GroupHandle>,
@@ -278,6 +277,7 @@ impl NodeHandle {
         done: BackupDone,
     ) {
         group.reserve_continuation();
+        let done = self.stores.backup_schedule.follow(&group, &archive, done);
         let archive = self.archive(archive);
         let call =
             Box::new(BackupCall::new(group, self.threads.completions.clone(), archive, done));
@@ -287,8 +287,12 @@ impl NodeHandle {
         }
     }
 
+    pub(crate) fn archives_of<'a>(&'a self, group: &'a GroupHandle) -> Archives<'a> {
+        Archives::new(self.backups(), group, |archive| self.archive(archive))
+    }
+
     /// Wraps an archive of the program, so that its calls block only for a bounded time.
-    pub(in crate::runtime) fn archive(&self, archive: Arc<dyn Storage>) -> Arc<dyn Storage> {
+    pub(crate) fn archive(&self, archive: Arc<dyn Storage>) -> Arc<dyn Storage> {
         Arc::new(ProgramStorage::new(
             archive,
             &self.threads.supervisor,
@@ -505,8 +509,8 @@ impl NodeHandle {
         self.monitor.refresh_free_space();
         let (groups, health) = (self.groups(), self.health());
         let overview = Overview::of(groups.iter().filter_map(|group| group.reported()));
-        let of_program = metrics::text_of_program(self.handlers.metrics());
         let (status, now_seconds) = (self.status(), self.system.unix_seconds());
+        let of_program = metrics::text_of_program(&status, self.handlers.metrics());
         let text = |of_node: &metrics::NodeMetrics| {
             metrics::text(&status, &health, now_seconds, of_node, &overview)
         };

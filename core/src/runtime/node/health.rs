@@ -67,8 +67,9 @@ fn emptied_members(group: &GroupHandle, peers: &[PeerIdentity]) -> Vec<Problem> 
     let members = group.members();
     let is_emptied = |peer: &&PeerIdentity| {
         let of_node = || members.iter().filter(|member| member.node_id == peer.node_id);
-        of_node().any(|it| it.role != MemberRole::Learner && it.incarnation != Uuid::default())
-            && of_node().all(|member| member.incarnation != peer.incarnation)
+        of_node().any(|it| {
+            (it.role != MemberRole::Learner || it.awaits_vote) && it.incarnation != Uuid::default()
+        }) && of_node().all(|member| member.incarnation != peer.incarnation)
     };
     let describe = |&PeerIdentity { node_id, .. }: &PeerIdentity| {
         let detail = format!("node {node_id} cannot answer for its member");

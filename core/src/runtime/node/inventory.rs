@@ -8,13 +8,12 @@ use crate::os::lock::Mutex;
 use crate::replica::{is_tombstone, undeleted_state, HeldGroup};
 use crate::types::charter::{Generation, Lineage, UndeletedState, DELETE_BY_HAND};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Uuid};
+use crate::types::ids::GroupId;
 
 pub(crate) struct Inventory {
     /// The groups that the log held when the node was opened, each with the lineage of its
     /// replica. That is empty for a tombstone, and once the group is forgotten.
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
-    predecessors: Predecessors,
     /// The replicas as they were when they last stopped, until they are forgotten.
     stopped_replicas: Mutex<BTreeMap<GroupId, Box<StoppedReplica>>>,
     /// What the tombstones say of the program's states: see `event_loop/stopped.rs`.
@@ -23,10 +22,6 @@ pub(crate) struct Inventory {
     /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
 }
-
-/// The recovered formations of a catalog's groups that the log held when the node was opened, each
-/// with those that came before it.
-type Predecessors = Vec<(Uuid, Vec<[u8; 16]>)>;
 
 struct StoppedReplica {
     generation: Generation,
@@ -45,9 +40,6 @@ impl Inventory {
             recovered_groups: Mutex::new(
                 recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
             ),
-            predecessors: (held().filter(|(_, held)| !held.predecessors.is_empty()))
-                .map(|(_, held)| (held.formation, held.predecessors))
-                .collect(),
             stopped_replicas: Mutex::default(),
             undeleted_states: Mutex::new(recovered.iter().filter_map(undeleted).collect()),
             awaited_groups: Mutex::new(awaited.map(|(group_id, _)| group_id).collect()),
@@ -132,25 +124,15 @@ impl Inventory {
         self.recovered_groups.lock().get(&group_id).copied()
     }
 
-    /// The formations from which this one was recovered. Empty unless the node was opened with it,
-    /// as it is after any recovery, of the group or of its catalog.
-    pub(crate) fn predecessors_of(&self, formation: Uuid) -> Vec<[u8; 16]> {
-        let found = self.predecessors.iter().find(|(held, _)| *held == formation);
-        found.map(|(_, predecessors)| predecessors.clone()).unwrap_or_default()
-    }
-
-    /// The groups of a catalog that the log held when the node was opened, and still holds, and
-    /// those with an undeleted state.
+    /// The groups of a catalog that the log held when the node was opened, and still holds.
     pub(crate) fn left_by_catalog(&self) -> Vec<GroupId> {
-        let mut groups: Vec<GroupId> = self.undeleted_states.lock().keys().copied().collect();
         let recovered = self.recovered_groups.lock();
-        groups.extend(recovered.iter().filter(|(_, held)| held.generation != 0).map(|(id, _)| *id));
-        groups
+        recovered.iter().filter(|(_, held)| held.generation != 0).map(|(id, _)| *id).collect()
     }
 }
 
 fn live_lineage(group: &RecoveredGroup) -> Lineage {
     let held = HeldGroup::of(group).ok().filter(|_| !is_tombstone(group));
-    held.map(|it| Lineage::new(it.generation, it.formation, it.raft_id.raw(), &it.members))
+    held.map(|HeldGroup { generation, formation, .. }| Lineage { generation, formation })
         .unwrap_or_default()
 }

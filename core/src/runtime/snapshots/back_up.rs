@@ -1,6 +1,6 @@
 //! Backs up the state of a group while it runs.
 //!
-//! 1. After a linearizable read, a backup thread lists the group's backups in the archive.
+//! 1. A backup thread lists the group's backups in the archive. A linearizable read follows.
 //! 2. The event loop asks the replica for its current state. If the archive already has it, the
 //!    backup ends here.
 //! 3. An in-memory state machine takes a snapshot, unless the newest one is current. A backup
@@ -8,24 +8,22 @@
 //! 4. An on-disk state machine writes its state directly to the archive, so this node needs no
 //!    space for a copy.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::calls::backup_call::BackupCall;
-use super::super::calls::group_handle::GroupHandle;
+use super::super::calls::completions::{Call, Callback};
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer};
-use super::super::calls::GroupKey;
 use super::super::machine::queue::MachineQueue;
 use super::super::supervisor::{catch_panic, Lane, Supervisor};
 use super::super::system::System;
 use super::save_failed;
-use crate::backup::{Backup, BackupContext, BackupWriter, Origin};
+use crate::backup::{Backup, BackupWriter};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
-use crate::os::lock::Mutex;
+use crate::replica::Event;
 use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Code, Result};
 
 /// Copies states between a node and archives.
 pub(in crate::runtime) struct Backups {
@@ -34,21 +32,34 @@ pub(in crate::runtime) struct Backups {
     pub(in crate::runtime) supervisor: Arc<Supervisor>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
-    /// The groups whose `restore_from` has met a shortage, and has not been copied yet.
-    pub(in crate::runtime) delayed_fetches: Mutex<BTreeMap<GroupKey, Error>>,
 }
 
 impl Backups {
-    /// Reads the archive on a background thread, and then passes the call to the event loop.
-    pub(in crate::runtime) fn begin(&self, mut call: Box<BackupCall>) {
-        let inbox = self.inbox.clone();
-        self.supervisor.run(Lane::Backup, "a backup", move |_| {
-            match catch_panic("reading the archive", || call.read_archive()) {
-                // If the node is closed, the call is dropped, which fails it.
-                Ok(()) => drop(inbox.command(Command::BackUp { key: call.group().key, call })),
-                Err(error) => call.finish(Err(error)),
-            }
+    /// Runs a backup, beginning on a background thread.
+    pub(in crate::runtime) fn begin(self: &Arc<Self>, call: Box<BackupCall>) {
+        let backups = self.clone();
+        self.supervisor.run(Lane::Backup, "a backup", move |_| backups.attempt(call));
+    }
+
+    /// Reads the archive on this thread, and passes the call to the event loop after a linearizable
+    /// read. Without that, a member that is cut off would displace newer backups with its own.
+    pub(super) fn attempt(&self, mut call: Box<BackupCall>) {
+        if let Err(error) = catch_panic("reading the archive", || call.read_archive(&self.cluster))
+        {
+            return call.finish(Err(error));
+        }
+        let (group, inbox) = (call.group().clone(), self.inbox.clone());
+        // If the node is closed, the call is dropped, which fails it.
+        let callback = Callback::quick(move |read| match read {
+            Ok(_) => drop(inbox.command(Command::BackUp { key: call.group().key, call })),
+            Err(error) => call.finish(Err(error)),
         });
+        let completion = Call::One { callback, bytes: 0 };
+        let event = Event::ReadIndex { completion, timeout_ticks: group.proposal_timeout_ticks };
+        group.reserve_continuation();
+        if self.inbox.command(Command::Event { key: group.key, event }).is_err() {
+            group.release(1, 0);
+        }
     }
 
     /// Copies the newest snapshot of this node to the archive.
@@ -88,11 +99,15 @@ impl Backups {
             self.finish_on_thread(call, move |backups, call| {
                 let prepared =
                     prepared.map_err(|error| save_failed("prepare_snapshot", &queue, &error))?;
-                let writer =
-                    BlockWriter::new(backups.writer(call, point, queue.kind)?, block_sizes);
+                let writer = backups.writer(call, &point, queue.kind)?;
+                let writer = BlockWriter::new(writer, block_sizes);
                 let (mut writer, saved) = save_to(writer, prepared)?;
                 writer.end(saved.map_err(|error| save_failed("save_snapshot", &queue, &error)))?;
-                writer.into_sink().finish()
+                let writer = writer.into_sink();
+                match call.duplicate(&point, writer.blocks()) {
+                    Some(previous) => Ok(Some(previous)),
+                    None => writer.finish(),
+                }
             });
         });
         queue.call(Request::PrepareSnapshot(reply));
@@ -103,9 +118,12 @@ impl Backups {
         call: &BackupCall,
         reader: &mut BlockReader,
         kind: MachineKind,
-    ) -> Result<Backup> {
+    ) -> Result<Option<Backup>> {
         let manifest = reader.manifest().clone();
-        let mut writer = self.writer(call, manifest.point.clone(), kind)?;
+        if let Some(previous) = call.duplicate(&manifest.point, &manifest.blocks) {
+            return Ok(Some(previous));
+        }
+        let mut writer = self.writer(call, &manifest.point, kind)?;
         for block in manifest.blocks.iter() {
             if writer.add(*block)? {
                 reader.skip_block();
@@ -119,23 +137,17 @@ impl Backups {
     fn writer(
         &self,
         call: &BackupCall,
-        point: SnapshotPoint,
-        machine_kind: MachineKind,
+        point: &SnapshotPoint,
+        kind: MachineKind,
     ) -> Result<BackupWriter> {
-        let origin = Origin {
-            cluster: self.cluster.clone(),
-            formation: call.group().status().formation,
-            machine_kind,
-            made_at_seconds: self.system.unix_seconds(),
-        };
-        let context = Running { system: self.system.clone(), group: call.group().clone() };
-        call.writer(origin, point, Box::new(context))
+        call.writer(&self.cluster, kind, self.system.unix_seconds(), point.clone())
     }
 
+    /// `work` returns `None` if the backup must begin again.
     fn finish_on_thread(
         self: &Arc<Self>,
         call: Box<BackupCall>,
-        work: impl FnOnce(&Backups, &BackupCall) -> Result<Backup> + Send + 'static,
+        work: impl FnOnce(&Backups, &BackupCall) -> Result<Option<Backup>> + Send + 'static,
     ) {
         let backups = self.clone();
         let lane = if call.is_scheduled() { Lane::ScheduledBackup } else { Lane::Backup };
@@ -143,32 +155,10 @@ impl Backups {
             let result = catch_panic("the backup", || work(&backups, &call));
             // A stop fails the state machine's request, which is not its fault.
             let cause = |error| call.group().check_in_service().err().unwrap_or(error);
-            let result = result.map_err(cause);
-            call.finish(result);
+            match result.map_err(cause).transpose() {
+                Some(result) => call.finish(result),
+                None => backups.attempt(call),
+            }
         });
-    }
-}
-
-/// Lets a backup continue for as long as its group is in service.
-pub(super) struct Running {
-    pub(super) system: Arc<dyn System>,
-    pub(super) group: Arc<GroupHandle>,
-}
-
-impl BackupContext for Running {
-    fn check_not_cancelled(&self) -> Result<()> {
-        self.group.check_in_service()
-    }
-
-    fn unix_seconds(&self) -> u64 {
-        self.system.unix_seconds()
-    }
-
-    fn pause(&self) {
-        self.system.sleep(std::time::Duration::from_millis(20));
-    }
-
-    fn has_schedule(&self) -> bool {
-        self.group.options.backup_to.is_some()
     }
 }

@@ -1,4 +1,4 @@
-//! Copies a backup to this node, for a new group that begins with it.
+//! Finds the backup with which a new group begins, and copies it to this node.
 
 use std::sync::Arc;
 
@@ -7,160 +7,194 @@ use bytes::Bytes;
 use super::super::calls::group_handle::GroupHandle;
 use super::super::supervisor::catch_panic;
 use super::back_up::Backups;
-use crate::backup::{Archive, BackupManifest};
+use crate::backup::{Archive, Backup, BackupManifest};
+use crate::deliberate::{is_on, Bug};
 use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
-use crate::replica::{restored_snapshot_id, InitialState, Membership};
+use crate::replica::{restored_snapshot_id, Fetch, Fetched, InitialState, Membership};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::GroupId;
-use crate::types::shortage::retry_delay;
-use crate::types::status::Role;
 use crate::types::storage::Storage;
 
-/// The pauses add up to about five seconds. A wrong path or password must end with its error.
-const FAULTS_MAX: u32 = 7;
+/// The archives that the options of a group name. All calls block.
+pub(crate) struct Archives<'a> {
+    backups: &'a Backups,
+    group: &'a GroupHandle,
+    backup_to: Option<Arc<dyn Storage>>,
+    restore_from: Option<Arc<dyn Storage>>,
+}
 
-/// Copies the backup named in the group's options into the snapshot store, skipping blocks that an
-/// interrupted call has already copied. Blocks until that is done or the group stops, and waits
-/// for a shortage to end. A fault of a storage is retried until the copy gets no further.
-pub(in crate::runtime) fn fetch_backup(
-    backups: &Backups,
-    group: &GroupHandle,
-    archive: &Arc<dyn Storage>,
-    kind: MachineKind,
-) -> Result<InitialState> {
-    // Both counts restart when an attempt copies more blocks than any before it.
-    let (mut failures, mut faults, mut furthest) = (0, 0, 0);
-    let fetched = loop {
-        let mut copied_count = 0;
-        let error = match try_fetch(backups, group, archive, kind, &mut copied_count) {
-            Err(error) if is_shortage(&error) || is_fault(&error) => error,
-            fetched => break fetched,
+impl<'a> Archives<'a> {
+    /// `wrap` bounds the time of an archive's calls.
+    pub(in crate::runtime) fn new(
+        backups: &'a Backups,
+        group: &'a GroupHandle,
+        wrap: impl Fn(Arc<dyn Storage>) -> Arc<dyn Storage>,
+    ) -> Archives<'a> {
+        let backup_to = group.options.backup_to.clone().map(&wrap);
+        let restore_from = group.options.restore_from.clone().map(&wrap);
+        Archives { backups, group, backup_to, restore_from }
+    }
+
+    /// The backup that an operator means: the one with a name, or else the newest up to a time.
+    ///
+    /// **Errors**: `NotFound`; `InvalidArgument` for one of another group, or of another cluster in
+    /// `backup_to`; those of the archive.
+    pub(crate) fn find(&self, name: Option<&str>, before_seconds: Option<u64>) -> Result<Backup> {
+        let (group_id, (archive, is_own)) = (self.group.options.group_id, self.source()?);
+        let backup = match name {
+            Some(name) => archive.describe(name)?,
+            None => archive.newest(group_id, before_seconds)?.ok_or_else(|| {
+                self.no_backup(before_seconds.map_or("", |_| " from before that time"))
+            })?,
         };
-        if copied_count > furthest {
-            (failures, faults, furthest) = (0, 0, copied_count);
-        }
-        (failures, faults) = (failures + 1, faults + u32::from(is_fault(&error)));
-        if faults > FAULTS_MAX {
-            let message = format!("{}. Repair that, and start the group again", error.message);
-            break Err(Error { message, ..error });
-        }
-        let message = format!("{}. It tries again", error.message);
-        backups.delayed_fetches.lock().insert(group.key, Error { message, ..error });
-        backups.system.sleep(retry_delay(failures));
-        if let Err(error) = check_backup_needed(group) {
-            break Err(error);
-        }
-    };
-    backups.delayed_fetches.lock().remove(&group.key);
-    fetched
-}
-
-/// `Busy` also means that the snapshot storage has not responded yet, or that the group was just
-/// stopped and its copy is still running.
-fn is_shortage(error: &Error) -> bool {
-    matches!(error.code, Code::ResourceExhausted | Code::Busy)
-}
-
-fn is_fault(error: &Error) -> bool {
-    matches!(error.code, Code::Io | Code::PermissionDenied | Code::Timeout)
-}
-
-/// `copied_count` is how many blocks of the backup the store has.
-fn try_fetch(
-    backups: &Backups,
-    group: &GroupHandle,
-    archive: &Arc<dyn Storage>,
-    kind: MachineKind,
-    copied_count: &mut usize,
-) -> Result<InitialState> {
-    let group_id = group.options.group_id;
-    catch_panic("reading the archive", || {
-        let (archive, cluster) = (Archive::new(&**archive), &backups.cluster);
-        let place = archive.restorable(cluster, group_id, group.options.restore_index)?;
-        let manifest = archive.read_manifest(&place)?;
-        check_kind(&manifest, kind, group_id)?;
-        check_version(&manifest, group.options.machine_version)?;
-        let index = manifest.snapshot.point.index;
-        tracing::info!(group = group_id, index, "a new group gets the state of a backup");
-        copy(backups, group, archive, manifest, copied_count)
-    })
-    .map_err(|error| {
-        let advice = match error.code {
-            Code::Corrupted => {
-                ". If the old group is gone, choose another backup with `restore_index`"
+        let owner = match &backup {
+            Backup { group_id: other, .. } if *other != group_id => format!("group {other}"),
+            Backup { cluster, .. } if is_own && *cluster != self.backups.cluster => {
+                format!("another cluster, {cluster:?}, which only `restore_from` may read")
             }
-            _ => "",
+            _ => return Ok(backup),
         };
-        let message = format!(
-            "group {group_id} cannot begin with the backup that `restore_from` names: {}{advice}",
-            error.message
+        let message = format!("the backup {} belongs to {owner}", backup.name);
+        Err(Error::rejected(Code::InvalidArgument, message))
+    }
+
+    /// Answers a replica. An attempt that fails is repeated for as long as each gets further.
+    pub(in crate::runtime) fn fetch(&self, fetch: &Fetch, kind: MachineKind) -> Result<Fetched> {
+        let mut furthest = 0;
+        loop {
+            let mut copied_count = 0;
+            let attempt = || self.try_fetch(fetch, kind, &mut copied_count);
+            match catch_panic("reading the archive", attempt) {
+                Err(error) if error.is_temporary() && copied_count > furthest => {}
+                fetched => return fetched,
+            }
+            furthest = copied_count;
+        }
+    }
+
+    /// `copied_count` is how many blocks of the backup the snapshot store has.
+    fn try_fetch(
+        &self,
+        fetch: &Fetch,
+        kind: MachineKind,
+        copied_count: &mut usize,
+    ) -> Result<Fetched> {
+        self.check_wanted(fetch)?;
+        let group_id = self.group.options.group_id;
+        let (archive, name) = match (&fetch.backup, self.restore_from.as_deref()) {
+            (Some(name), _) => (self.source()?.0, name.clone()),
+            (None, None) if self.own_backups()?.is_some() => return Ok(Fetched::Undecided),
+            (None, None) => return Ok(Fetched::Nothing),
+            (None, Some(storage)) => {
+                let (archive, own) = (Archive::new(storage), self.own_backups()?);
+                let newest = |it: Archive<'_>| it.newest(group_id, None).map(|it| Some(it?.name));
+                // A `restore_from` that was left in the program must not bypass later backups.
+                let name = newest(archive)?;
+                if own.map(newest).transpose()?.is_some_and(|own| own != name) {
+                    return Ok(Fetched::Undecided);
+                }
+                (archive, name.ok_or_else(|| self.no_backup(""))?)
+            }
+        };
+        let mut copy = || {
+            let manifest = archive.read_manifest(&name)?;
+            check_kind(&manifest, kind)?;
+            self.copy(fetch, archive, &manifest, copied_count)
+        };
+        let what = format!("group {group_id} cannot begin with the backup {name}");
+        copy().map(Fetched::Backup).map_err(|error| error.prefixed(&what))
+    }
+
+    /// `backup_to`, if that has backups of the group.
+    fn own_backups(&self) -> Result<Option<Archive<'_>>> {
+        let Some(archive) = self.backup_to.as_deref().map(Archive::new) else { return Ok(None) };
+        let has_backups = archive.has_backups(self.group.options.group_id);
+        let has_backups = has_backups.map_err(|it| it.prefixed("`backup_to` cannot be read"))?;
+        Ok((has_backups && !is_on(Bug::FormBesideBackups)).then_some(archive))
+    }
+
+    /// Where a backup that was named is, and whether that is `backup_to`. A catalog passes its
+    /// archive as `restore_from`.
+    fn source(&self) -> Result<(Archive<'_>, bool)> {
+        match (self.backup_to.as_deref(), self.restore_from.as_deref()) {
+            (Some(own), None) => Ok((Archive::new(own), true)),
+            (Some(own), _) if self.group.charter.is_none() && self.own_backups()?.is_some() => {
+                Ok((Archive::new(own), true))
+            }
+            (_, Some(other)) => Ok((Archive::new(other), false)),
+            (None, None) => {
+                let group_id = self.group.options.group_id;
+                let message = format!("group {group_id} has no `backup_to` on this node");
+                Err(Error::rejected(Code::InvalidArgument, message))
+            }
+        }
+    }
+
+    fn no_backup(&self, which: &str) -> Error {
+        let group_id = self.group.options.group_id;
+        let message = format!("the archive has no backup of group {group_id}{which}");
+        Error::rejected(Code::NotFound, message)
+    }
+
+    fn check_wanted(&self, fetch: &Fetch) -> Result<()> {
+        self.group.check_in_service()?;
+        match fetch.cancellation.is_cancelled() {
+            true => Err(Error::rejected(Code::Cancelled, "the group no longer needs the backup")),
+            false => Ok(()),
+        }
+    }
+
+    /// Skips the blocks that an interrupted call has copied. The backup may be of another group id.
+    fn copy(
+        &self,
+        fetch: &Fetch,
+        archive: Archive<'_>,
+        manifest: &BackupManifest,
+        copied_count: &mut usize,
+    ) -> Result<InitialState> {
+        let (group_id, store) = (self.group.options.group_id, &self.backups.store);
+        let SnapshotPoint { snapshot, index, term, ref membership, .. } = manifest.snapshot.point;
+        let membership = Membership::from_bytes(membership)?;
+        // An older program could misread the state, or drop part of it.
+        membership.check_machine_version(self.group.options.machine_version)?;
+        let (snapshot, last_user_index, machine_version) = (
+            restored_snapshot_id(snapshot),
+            membership.last_user_index,
+            membership.machine_version(),
         );
-        Error { message, ..error }
-    })
+        if !store.holds(group_id, snapshot) {
+            // The old group's members are irrelevant to the new one. So are its skipped entries,
+            // since the new log begins after them.
+            let point = SnapshotPoint { group_id, snapshot, index, term, membership: Bytes::new() };
+            let (mut builder, mut content) = (store.begin_received(point)?, Buffer::default());
+            for block in manifest.snapshot.blocks.iter() {
+                self.check_wanted(fetch)?;
+                if !builder.add(*block)? {
+                    archive.read_block(manifest, block, &mut content)?;
+                    builder.put(&block.hash, &content)?;
+                }
+                *copied_count += 1;
+            }
+            builder.finish()?;
+            tracing::info!(group = group_id, index, "a new group has the state of a backup");
+        }
+        Ok(InitialState { snapshot, index, term, last_user_index, machine_version })
+    }
 }
 
 /// The state of an on-disk state machine contains its index, and that of the other kinds does not.
-fn check_kind(manifest: &BackupManifest, kind: MachineKind, group_id: GroupId) -> Result<()> {
+fn check_kind(manifest: &BackupManifest, kind: MachineKind) -> Result<()> {
     let was_on_disk = manifest.origin.machine_kind == MachineKind::OnDisk;
     if was_on_disk == (kind == MachineKind::OnDisk) {
         return Ok(());
     }
     let place = |is_on_disk| if is_on_disk { "on disk" } else { "in memory" };
     let message = format!(
-        "its state machine kept the state {}, and the one that group {group_id} was started with keeps it {}",
+        "its state machine kept the state {}, and the one that the group was started with keeps \
+         it {}",
         place(was_on_disk),
         place(!was_on_disk)
     );
     Err(Error::rejected(Code::Unsupported, message))
-}
-
-/// Refuses a backup made by a newer program: this one could misread the state, or drop part of it.
-fn check_version(manifest: &BackupManifest, machine_version: u64) -> Result<()> {
-    let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
-    membership.check_machine_version(machine_version)
-}
-
-/// A node that a running group has taken back needs no backup.
-fn check_backup_needed(group: &GroupHandle) -> Result<()> {
-    group.check_in_service()?;
-    match group.status().role {
-        Role::Forming => Ok(()),
-        _ => Err(Error::rejected(Code::GroupExists, "the group is already running")),
-    }
-}
-
-fn copy(
-    backups: &Backups,
-    group: &GroupHandle,
-    archive: Archive<'_>,
-    manifest: BackupManifest,
-    copied_count: &mut usize,
-) -> Result<InitialState> {
-    let SnapshotPoint { snapshot, index, term, membership, .. } = manifest.snapshot.point.clone();
-    let snapshot = restored_snapshot_id(snapshot);
-    let membership = Membership::from_bytes(&membership)?;
-    let (last_user_index, machine_version) =
-        (membership.last_user_index, membership.machine_version());
-    let initial_state = InitialState { snapshot, index, term, last_user_index, machine_version };
-    // The old group's members are irrelevant to the new one. So are its skipped entries, since the
-    // new log begins after them.
-    let point = SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point };
-    check_backup_needed(group)?;
-    if backups.store.holds(point.group_id, point.snapshot) {
-        return Ok(initial_state);
-    }
-    let mut builder = backups.store.begin_received(point)?;
-    let mut content = Buffer::default();
-    for block in manifest.snapshot.blocks.iter() {
-        check_backup_needed(group)?;
-        if !builder.add(*block)? {
-            archive.read_block(block, &mut content)?;
-            builder.put(&block.hash, &content)?;
-        }
-        *copied_count += 1;
-    }
-    builder.finish()?;
-    Ok(initial_state)
 }

@@ -3,7 +3,7 @@
 
 use crate::transport::CONNECTOR_CALLS_MAX;
 
-/// Limit on scheduled backups and prunes in progress, including those whose archive hangs.
+/// Limit on scheduled backups in progress, including those whose archive hangs.
 pub(in crate::runtime) const SCHEDULED_JOBS_MAX: usize = 64;
 /// Limit on concurrent calls of a storage of the program.
 pub(in crate::runtime) const STORAGE_CALLS_MAX: usize = 16;
@@ -35,7 +35,9 @@ pub(crate) enum Lane {
     Receive,
     /// Reads and writes archives for the program's calls.
     Backup,
-    /// Starts the scheduled backups and prunes that are due.
+    /// Reads archives for the groups that have not formed.
+    Fetch,
+    /// Starts the scheduled backups that are due.
     Timetable,
     /// Runs them.
     Schedule,
@@ -51,6 +53,10 @@ pub(crate) enum Lane {
     Connect,
     /// Queries the identity of nodes that are to be added.
     Identify,
+    /// Looks up groups in the catalog's archive, and notes deletions there.
+    Catalog,
+    /// Reads the backups from which the catalog is to create groups.
+    Verification,
     /// Runs the work of `Scheduler::spawn_blocking`.
     Task,
 }
@@ -69,6 +75,7 @@ impl Lane {
             Lane::Send => ("libraft-snap-tx", transfers_max),
             Lane::Receive => ("libraft-snap-rx", transfers_max),
             Lane::Backup => ("libraft-backup", 2),
+            Lane::Fetch => ("libraft-fetch", STORAGE_CALLS_MAX / 2),
             Lane::Timetable => ("libraft-timer", 1),
             Lane::Schedule => ("libraft-archive", SCHEDULED_JOBS_MAX),
             Lane::ScheduledBackup => ("libraft-backup", SCHEDULED_JOBS_MAX),
@@ -77,6 +84,7 @@ impl Lane {
             }
             Lane::Connect => ("libraft-connect", CONNECTOR_CALLS_MAX),
             Lane::Identify => ("libraft-peer-id", 16),
+            Lane::Catalog | Lane::Verification => ("libraft-catalog", 8),
             Lane::Task => ("libraft-task", usize::MAX),
         }
     }
@@ -89,7 +97,7 @@ impl Lane {
 
     /// Whether it accepts jobs while the node closes, because a caller waits for each of them.
     pub(super) fn outlasts_stop(self) -> bool {
-        self.calls_storage() || self == Lane::Task
+        self.calls_storage() || matches!(self, Lane::Catalog | Lane::Verification | Lane::Task)
     }
 
     fn calls_storage(self) -> bool {

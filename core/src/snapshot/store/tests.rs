@@ -273,6 +273,18 @@ fn a_received_snapshot_counts_when_it_is_installed_and_not_before() {
 }
 
 #[test]
+fn the_snapshot_of_a_recovered_group_replaces_one_with_a_higher_index() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    put(&store, 1, 900, b"of the former formation").unwrap();
+    receive(&store, 2, 500).unwrap();
+    store.installed(GROUP, uuid(2));
+    store.collect().unwrap();
+    assert_eq!(read(&store, 2).unwrap(), content(500));
+    assert_eq!(snapshots(&disk), [uuid(2).to_string()]);
+}
+
+#[test]
 fn a_received_snapshot_that_was_refused_is_removed_by_the_next_one_taken_beyond_it() {
     let disk = MemoryDisk::new();
     let store = open(&disk);

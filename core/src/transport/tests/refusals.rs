@@ -194,7 +194,7 @@ fn of_two_copies_of_a_directory_the_second_must_stop_and_the_first_continues() {
 
 #[test]
 fn no_peer_can_stop_a_node_by_claiming_at_an_unlisted_address_that_it_is_a_copy_or_rolled_back() {
-    let codes = [Code::DirectoryInUse, Code::WrongIdentity];
+    let codes = [Code::DirectoryInUse, Code::WrongIdentity, Code::Removed];
     for (code, is_listed_elsewhere) in
         codes.into_iter().flat_map(|code| [(code, false), (code, true)])
     {

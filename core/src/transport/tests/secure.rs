@@ -475,7 +475,7 @@ fn a_node_that_finds_a_peer_rolled_back_notifies_it_on_its_own_connection() {
     let (mut old, mut two) = (node(&key, 1), node(&key, 2));
     two.transport.rollback.met(&PeerInfo { openings: opened(&[5]), ..old.transport.peer_info() });
     two.knows(&[&old]);
-    let is_told = |told: &Inbound| matches!(told, Inbound::Doubted { by, is_proven: true } if *by == identity(2));
+    let is_told = |told: &Inbound| matches!(told, Inbound::Doubted { by, is_proven: true, .. } if *by == identity(2));
     drive(&mut [&mut old, &mut two], "tell it", |nodes| nodes[0].inbound.iter().any(is_told));
     assert_eq!(mark_of(&old), None, "the transport does not know who is a member");
 }

@@ -13,7 +13,9 @@ use super::in_range;
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
 use crate::types::ids::{RaftId, Uuid, ADDRESS_BYTES_MAX};
-use crate::types::message::{ChangeMessage, PeerMessage, DIGEST_BUCKETS};
+use crate::types::message::{
+    ChangeMessage, Choice, PeerMessage, BACKUP_NAME_BYTES_MAX, DIGEST_BUCKETS,
+};
 use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::{sentence, WireError};
 
@@ -101,7 +103,9 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
             (14 + report.unreachable.len()) * FIELD + read_context.len()
         }
         PeerMessage::Prompt { report, .. } => (14 + report.unreachable.len()) * FIELD,
-        PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
+        PeerMessage::Formation { stored, choice, .. } => {
+            8 * FIELD + 32 + choice.backup.len() + stored.len() * (3 * FIELD + 16)
+        }
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
         PeerMessage::Change(message) => postcard::to_allocvec(message).map_or(0, |it| it.len()),
@@ -140,9 +144,16 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
         PeerMessage::StateHash { index, hash, answer_wanted } => {
             put(&(index, hash, answer_wanted), out)
         }
-        PeerMessage::Formation { members, incarnation, stored, answer_wanted, machine_version } => {
-            check_formation(stored)?;
-            put(&(members, incarnation, stored, answer_wanted, machine_version), out)
+        PeerMessage::Formation {
+            members,
+            choice,
+            incarnation,
+            stored,
+            answer_wanted,
+            machine_version,
+        } => {
+            check_formation(stored, choice)?;
+            put(&(members, choice, incarnation, stored, answer_wanted, machine_version), out)
         }
         PeerMessage::Refused { refusal, message } => {
             put(&(refusal, sentence(message, REFUSED_BYTES_MAX)), out)
@@ -210,16 +221,12 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
         BODY_NODE_HEARTBEAT => parse(&bytes).map(PeerMessage::NodeHeartbeat),
         BODY_CHANGE => Ok(PeerMessage::Change(printable_change(parse(&bytes)?))),
         BODY_FORMATION => {
-            let (members, incarnation, stored, answer_wanted, machine_version): (
-                _,
-                _,
-                Vec<_>,
-                _,
-                _,
-            ) = parse(&bytes)?;
-            check_formation(&stored)?;
+            let (members, choice, incarnation, stored, answer_wanted, machine_version) =
+                parse::<(_, _, _, Vec<_>, _, _)>(&bytes)?;
+            check_formation(&stored, &choice)?;
             Ok(PeerMessage::Formation {
                 members,
+                choice,
                 incarnation,
                 stored,
                 answer_wanted,
@@ -273,7 +280,12 @@ fn check_report(indexes: &[u64], members: &[RaftId]) -> Result<(), WireError> {
     indexes.iter().try_for_each(|index| in_range(*index).map(drop))
 }
 
-fn check_formation(stored: &[(RaftId, Uuid)]) -> Result<(), WireError> {
+fn check_formation(stored: &[(RaftId, Uuid)], choice: &Choice) -> Result<(), WireError> {
+    let Choice { number, backup } = choice;
+    let is_name = backup.len() <= BACKUP_NAME_BYTES_MAX && !backup.contains(char::is_control);
+    if !is_name || in_range(*number)? == 0 && !backup.is_empty() {
+        return Err(WireError::new("a formation with an invalid backup"));
+    }
     if stored.len() > MEMBERS_MAX {
         return Err(WireError::new("a formation with too many members"));
     }

@@ -164,6 +164,10 @@ fn random_envelope(random: &mut Random) -> Envelope {
         },
         _ => PeerMessage::Formation {
             members: random.uuid(),
+            choice: crate::types::message::Choice {
+                number: 1 + random.below(9),
+                backup: "b".repeat(random.below(99) as usize),
+            },
             incarnation: random.uuid(),
             stored: (0..random.below(6))
                 .map(|_| (RaftId::new(random.next()), random.uuid()))
@@ -517,12 +521,14 @@ fn small_messages_beyond_their_caps_are_refused() {
     put_varint(&mut context, 100_000);
     context.resize(context.len() + 100_000, 0);
     assert!(refusal(forged_control(3, &context)).contains("too long"));
-    let formation = |count| {
+    let formation = |count, name_bytes| {
         let stored = vec![(RaftId::new(1), Uuid::NIL); count];
-        forged_fields(8, (Uuid::NIL, Uuid::NIL, stored, true, 0u64))
+        let choice = (1u64, "b".repeat(name_bytes));
+        forged_fields(8, (Uuid::NIL, choice, Uuid::NIL, stored, true, 0u64))
     };
-    assert!(decoded(formation(512)).is_ok());
-    assert!(refusal(formation(513)).contains("too many members"));
+    assert!(decoded(formation(512, 512)).is_ok());
+    assert!(refusal(formation(513, 0)).contains("too many members"));
+    assert!(refusal(formation(1, 513)).contains("invalid backup"));
     assert!(decoded(forged_fields(13, ("x".repeat(256), 0u64))).is_ok());
     assert!(refusal(forged_fields(13, ("x".repeat(257), 0u64))).contains("too long"));
 }

@@ -118,7 +118,11 @@ fn a_full_store_refuses_puts_and_accepts_them_again_after_deletes() {
     limit(&store, |limits| limits.quota_bytes = 100_000);
     assert_eq!(store.delete_range(KeyRange::prefix("k/")).wait().unwrap(), 10);
     eventually("a compaction", || fill(0).ok());
-    assert!(store.metrics().wait().unwrap().contains("libraft_store_keys{group=\"1\"} 1\n"));
+    assert!(store
+        .metrics()
+        .wait()
+        .unwrap()
+        .contains("libraft_store_keys{cluster=\"tests\",group=\"1\"} 1\n"));
 }
 
 #[test]

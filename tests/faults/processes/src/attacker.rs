@@ -82,6 +82,7 @@ pub fn unknown_node(cluster: &str, node_id: u64) -> PeerInfo {
         openings: Vec::new(),
         position: 0,
         receipt: None,
+        plans: Vec::new(),
         feature_level: FEATURE_LEVEL,
         advertised_address: String::new(),
         frame_bytes_max: FRAME_BYTES_MAX,

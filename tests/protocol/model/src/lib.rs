@@ -17,12 +17,14 @@ mod membership;
 mod operator;
 mod properties;
 mod raft;
+mod recovery;
 mod state;
 
 use stateright::{Model, Property};
 
 use membership::{Change, RaftId};
 pub use properties::{Always, Sometimes};
+use state::FormationId;
 pub use state::State;
 
 /// A node, counted from 0.
@@ -55,6 +57,8 @@ pub struct Rules {
     pub generations: bool,
     /// A replica that is moved away is evicted only when the group has removed it.
     pub evictions_wait_for_the_removal: bool,
+    /// A recovered group begins only when the other survivors have stepped aside.
+    pub sources_wait_for_survivors: bool,
 }
 
 impl Rules {
@@ -66,6 +70,7 @@ impl Rules {
         founders_are_directories: true,
         generations: true,
         evictions_wait_for_the_removal: true,
+        sources_wait_for_survivors: true,
     };
 }
 
@@ -78,8 +83,10 @@ pub enum Operation {
     Remount,
     /// `raftctl forget-group --force`
     Forget,
-    /// `raftctl recover`, whether or not a majority is lost.
+    /// `raftctl recover` on a single survivor, whether or not a majority is lost.
     Recover,
+    /// A plan with two survivors, which is applied on its source.
+    RecoverTwo,
     /// `raftctl add`
     Add,
     /// `raftctl remove`
@@ -145,6 +152,18 @@ pub enum Step {
         change: Change,
     },
     Operate(Operation, NodeId),
+    /// An operator makes the plan of a recovery, and applies it on its source.
+    Plan {
+        source: NodeId,
+        survivor: Option<NodeId>,
+    },
+    /// The plan is applied on the other survivor.
+    StepAside {
+        node: NodeId,
+        formation: FormationId,
+    },
+    /// The source of a recovery begins the new formation.
+    Begin(NodeId),
     /// A node starts the replica that the catalog gives it.
     Start(NodeId),
     /// A node deletes the replica that the catalog has evicted.
@@ -168,6 +187,7 @@ impl Model for Scenario {
             formation::steps(state, node, steps);
             catalog::steps(state, node, steps);
             raft::steps(self, state, node, steps);
+            recovery::steps(state, node, steps);
             operator::steps(self, state, node, steps);
         }
     }
@@ -188,6 +208,14 @@ impl Model for Scenario {
                 state.operations += 1;
                 operator::operate(self, &mut state, operation, node)
             }
+            Step::Plan { source, survivor } => {
+                state.operations += 1;
+                recovery::plan(self.rules, &mut state, source, survivor)
+            }
+            Step::StepAside { node, formation } => {
+                recovery::step_aside(self.rules, &mut state, node, formation)
+            }
+            Step::Begin(node) => recovery::begin(self.rules, &mut state, node),
             Step::Start(node) => catalog::start(self.rules, &mut state, node),
             Step::Evict(node) => catalog::evict(self.rules, &mut state, node),
             Step::Settle { leader } => catalog::settle(self.rules, &mut state, leader),

@@ -1,6 +1,6 @@
 //! Members, and the entries that change them: `data/membership.rs` and `data/conf_change.rs`.
 
-use crate::{items, NodeId, Set};
+use crate::{items, set_of, NodeId, Set};
 
 /// Counted from 0.
 pub type RaftId = u8;
@@ -31,8 +31,9 @@ pub enum Change {
         removed: Set,
     },
     Leave,
-    /// What `raftctl recover` writes.
-    Alone(RaftId),
+    /// The source of a recovery becomes the only voter. The others keep their raft ids here, since
+    /// a set has room for few.
+    Recover(RaftId, Place),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -75,8 +76,11 @@ impl Membership {
                 self.learners &= !(promoted | removed);
             }
             Change::Leave => self.outgoing = 0,
-            Change::Alone(raft_id) => {
-                (self.voters, self.outgoing, self.learners) = (1 << raft_id, 0, 0);
+            Change::Recover(raft_id, place) => {
+                let others = (self.voters | self.learners) & !set_of(self.of_node(place.node));
+                (self.voters, self.outgoing, self.learners) = (1 << raft_id, 0, others);
+                self.places[usize::from(raft_id)] = place;
+                self.next_raft_id = self.next_raft_id.max(raft_id + 1);
             }
         }
     }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::membership::Change;
-use crate::state::{Directory, Entry, Phase, Replica, State};
-use crate::{catalog, formation, items, raft, set_of, NodeId, Operation, Rules, Scenario, Step};
+use crate::state::{Directory, Phase, Replica, State};
+use crate::{catalog, formation, items, set_of, NodeId, Operation, Rules, Scenario, Step};
 
 pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<Step>) {
     if state.operations == scenario.operations_max {
@@ -15,6 +15,11 @@ pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<S
             Operation::Add | Operation::Remove => {
                 let changes = changes(scenario.rules, state, *operation, node);
                 steps.extend(changes.into_iter().map(|change| Step::Ask { leader: node, change }));
+            }
+            Operation::Recover => steps.push(Step::Plan { source: node, survivor: None }),
+            Operation::RecoverTwo => {
+                let others = state.node_ids().filter(|it| *it != node && state.held(*it).is_some());
+                steps.extend(others.map(|it| Step::Plan { source: node, survivor: Some(it) }));
             }
             // These are the same from every node.
             Operation::Create | Operation::Delete if node > 0 => {}
@@ -54,12 +59,11 @@ pub fn operate(
         Operation::Empty => empty(state, node, scenario.operations.contains(&Operation::Remount)),
         Operation::Remount => remount(state, node),
         Operation::Forget => forget(scenario.rules, state, node),
-        Operation::Recover => recover(state, node),
         Operation::SwitchList => switch_list(scenario, state, node),
         Operation::Create => catalog::create(state, scenario.created_on),
         Operation::Delete => catalog::delete(state),
         Operation::Place => catalog::place(scenario.rules, state, node),
-        Operation::Add | Operation::Remove => None,
+        Operation::Add | Operation::Remove | Operation::Recover | Operation::RecoverTwo => None,
     }
 }
 
@@ -89,35 +93,11 @@ fn forget(rules: Rules, state: &mut State, node: NodeId) -> Option<()> {
     }
     if let Some(replica) = state.held(node).cloned() {
         state.formation_mut(replica.formation).forgotten |= 1 << replica.raft_id;
-        let formations = items(replica.former_formations | 1 << replica.formation);
-        let names = formations.map(|formation| (usize::from(formation), replica.raft_id));
-        state.node_mut(node).directory.tombstone.extend(names.filter(|_| rules.tombstones));
+        let name = (replica.formation, replica.raft_id);
+        state.node_mut(node).directory.tombstone.extend(rules.tombstones.then_some(name));
     }
     formation::start(state, node);
     Some(())
-}
-
-/// `members/recovery.rs`
-fn recover(state: &mut State, node: NodeId) -> Option<()> {
-    let old = state.held(node)?.clone();
-    let members = state.membership(&old).members()
-        | state.membership_after(old.formation, &old.log).members();
-    if members & 1 << old.raft_id == 0 {
-        return None;
-    }
-    let founders = state.formations[old.formation].founders.clone();
-    let origin = (old.formation, state.place(node), old.log.len());
-    let mut log = old.log.to_vec();
-    log.push(Entry { term: old.term, author: node, change: Change::Alone(old.raft_id) });
-    let recovered = Replica {
-        former_formations: old.former_formations | 1 << old.formation,
-        term: old.term,
-        committed: log.len(),
-        log: Arc::new(log),
-        ..Replica::new(state.formation_id(&founders, 0, Some(origin)), old.raft_id)
-    };
-    state.node_mut(node).directory.phase = Phase::Member(recovered);
-    raft::lead_alone(state, node)
 }
 
 /// `members/initial_members.rs`. If the start is refused, the operator reverts to the options

@@ -16,8 +16,8 @@ pub enum Always {
     /// Of two groups that were formed separately in one generation, and have acknowledged writes,
     /// one has lost the majority of its disks.
     OneGroup,
-    /// The manual warns that a former formation keeps running if a majority of it restarts
-    /// unchanged. A minority must never be enough.
+    /// Once a recovered group serves, the former one needs a majority that the plan has lost, and
+    /// that restarts unchanged. The manual warns of that.
     NoFormerGroupWithoutItsMajority,
     OnlyTheLaterFormationStops,
     /// A group that is created again never gets the entries of the earlier one.
@@ -75,7 +75,7 @@ impl Always {
                             .iter()
                             .any(|f| f.founders == *founders)
                     }
-                    _ => true,
+                    None => true,
                 })
             }),
         };
@@ -91,8 +91,7 @@ pub enum Sometimes {
     ARemovedNodeVotesAgain,
     ANewNodeVotes,
     AnElectionInAJointConfiguration,
-    ARecoveredGroupGrows,
-    AFormerMemberStops,
+    ASurvivorVotesAgain,
     ASecondFormationStops,
     AMajorityOfFoundersServes,
     AnEvictedNodeVotesAgain,
@@ -143,13 +142,11 @@ impl Sometimes {
                     })
                 })
             }
-            Sometimes::ARecoveredGroupGrows => ("a recovered group grows", |_, state| {
-                has_later_voter(state, |formation, last, _| {
-                    formation.recovered.is_some() && last.voters.count_ones() > 1
+            Sometimes::ASurvivorVotesAgain => ("a survivor votes again", |_, state| {
+                acknowledged(state).any(|(formation, last)| {
+                    let survivor = formation.recovered.and_then(|origin| origin.survivor);
+                    items(last.voters).any(|id| Some(last.place(id)) == survivor)
                 })
-            }),
-            Sometimes::AFormerMemberStops => ("a former member stops", |_, state| {
-                replicas(state).any(|replica| replica.stop == Some(Stop::RecoveredWithout))
             }),
             Sometimes::ASecondFormationStops => ("a second formation stops", |_, state| {
                 replicas(state).any(|replica| matches!(replica.stop, Some(Stop::FormedTwice(_))))

@@ -68,6 +68,11 @@ pub fn send(rules: Rules, state: &mut State, from: NodeId, to: RaftId) -> Option
     if joined.unwrap_or(started) != state.formations[sender.formation].generation && !may_join_any {
         return None;
     }
+    // `members/succession.rs`
+    let successor = state.held(place.node).and_then(|held| held.successor);
+    if successor == Some(sender.formation) && sender.leads && is_at(rules, state, place) {
+        *state.replica_mut(place.node)? = Replica::new(sender.formation, to);
+    }
     if state.held(place.node).is_some_and(|held| held.formation != sender.formation) {
         return meet_rival(state, from, place);
     }
@@ -129,14 +134,11 @@ fn meet_rival(state: &mut State, from: NodeId, listed: Place) -> Option<()> {
     let (sender, receiver) = (state.running(from)?, state.running(listed.node)?);
     let is_earlier =
         listed.incarnation == LOST || listed.incarnation < state.place(listed.node).incarnation;
-    let (node, stop) = if sender.leads && receiver.is_founder && is_earlier {
-        (listed.node, Stop::FormedTwice(sender.formation))
-    } else if !sender.leads && receiver.former_formations & 1 << sender.formation != 0 {
-        (from, Stop::RecoveredWithout)
-    } else {
+    if !(sender.leads && receiver.is_founder && is_earlier) {
         return None;
-    };
-    let stopped = state.replica_mut(node)?;
+    }
+    let stop = Stop::FormedTwice(sender.formation);
+    let stopped = state.replica_mut(listed.node)?;
     (stopped.stop, stopped.leads) = (Some(stop), false);
     Some(())
 }
@@ -176,10 +178,10 @@ pub fn commit(rules: Rules, state: &mut State, leader: NodeId) -> Option<()> {
     if !membership.is_quorum(has_log) {
         return None;
     }
-    let is_recovered = state
-        .formations
-        .iter()
-        .any(|other| other.recovered.is_some_and(|(former, ..)| former == own.formation));
+    let is_recovered = state.formations.iter().any(|other| {
+        other.recovered.is_some_and(|it| it.former == own.formation)
+            && !other.acknowledged.is_empty()
+    });
     let formation = state.formation_mut(own.formation);
     let has_revived = is_recovered && !membership.is_quorum(has_log & !formation.forgotten);
     let is_longer = own.log.starts_with(&formation.acknowledged);

@@ -43,7 +43,7 @@ pub struct Directory {
     /// The generation that a catalog has started here, and has not evicted yet; or 0.
     pub generation: u8,
     pub phase: Phase,
-    /// The highest raft id that the node had in each formation that it has forgotten.
+    /// The highest raft id that the node had in each formation that it has forgotten or left.
     pub tombstone: Vec<(FormationId, RaftId)>,
 }
 
@@ -70,8 +70,8 @@ pub struct Replica {
     pub raft_id: RaftId,
     /// The replica formed the group, rather than joining or recovering it.
     pub is_founder: bool,
-    /// The formations that this replica has left by a recovery.
-    pub former_formations: Set,
+    /// The formation for which this replica has stepped aside.
+    pub successor: Option<FormationId>,
     /// A replica has voted in every term that it knows, since elections are single steps.
     pub term: u8,
     pub leads: bool,
@@ -87,7 +87,6 @@ pub struct Replica {
 pub enum Stop {
     /// A leader of this formation listed its node under an earlier incarnation.
     FormedTwice(FormationId),
-    RecoveredWithout,
 }
 
 pub type Log = Arc<Vec<Entry>>;
@@ -110,12 +109,21 @@ pub struct Formation {
     pub founders: Vec<Place>,
     /// Also part of the id. 0 without a catalog.
     pub generation: u8,
-    /// The former formation, the directory, and the length of its log.
-    pub recovered: Option<(FormationId, Place, usize)>,
+    pub recovered: Option<Origin>,
     /// This field and the following ones are known only to the observer.
     pub acknowledged: Log,
-    /// The raft ids whose replica was forgotten.
+    /// The raft ids whose replica was forgotten, or is counted on by a recovery to be gone.
     pub forgotten: Set,
+}
+
+/// The plan of a recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Origin {
+    pub former: FormationId,
+    pub source: Place,
+    pub survivor: Option<Place>,
+    /// Tells two plans apart.
+    pub operation: u8,
 }
 
 impl State {
@@ -186,7 +194,7 @@ impl State {
     }
 
     pub(crate) fn running(&self, node: NodeId) -> Option<&Replica> {
-        self.held(node).filter(|replica| replica.stop.is_none())
+        self.held(node).filter(|replica| replica.stop.is_none() && replica.successor.is_none())
     }
 
     pub(crate) fn replica_mut(&mut self, node: NodeId) -> Option<&mut Replica> {
@@ -205,7 +213,7 @@ impl State {
         &mut self,
         founders: &[Place],
         generation: u8,
-        recovered: Option<(FormationId, Place, usize)>,
+        recovered: Option<Origin>,
     ) -> FormationId {
         let is_it = |known: &Formation| {
             known.founders == founders
@@ -244,7 +252,7 @@ impl Replica {
             formation,
             raft_id,
             is_founder: false,
-            former_formations: 0,
+            successor: None,
             term: 0,
             leads: false,
             log: Log::default(),

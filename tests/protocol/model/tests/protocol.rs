@@ -5,7 +5,7 @@
 //! to each failure.
 
 use libraft_model::Operation::{
-    Add, Create, Delete, Empty, Forget, Place, Recover, Remount, Remove, SwitchList,
+    Add, Create, Delete, Empty, Forget, Place, Recover, RecoverTwo, Remount, Remove, SwitchList,
 };
 use libraft_model::Sometimes::*;
 use libraft_model::{Always, Rules, Scenario};
@@ -97,7 +97,6 @@ fn any_two_operations_on_a_group_of_three_are_safe() {
         AForgottenNodeVotesAgain,
         ARemovedNodeVotesAgain,
         AnElectionInAJointConfiguration,
-        AFormerMemberStops,
     ];
     assert_holds(Scenario { reaches, elections_max: 2, ..FORMED }, &Always::ALL);
 }
@@ -117,10 +116,9 @@ fn a_node_may_be_removed_forget_and_be_added_again_in_any_order() {
 }
 
 #[test]
-fn a_recovery_is_safe_whatever_is_forgotten_and_added_afterwards() {
-    let (operations, reaches) =
-        (&[Recover, Forget, Add], &[ARecoveredGroupGrows, AFormerMemberStops]);
-    assert_holds(Scenario { operations, operations_max: 3, reaches, ..FORMED }, &Always::ALL);
+fn a_plan_may_be_applied_halfway_and_be_followed_by_another() {
+    let (operations, reaches) = (&[RecoverTwo, Forget], &[ASurvivorVotesAgain]);
+    assert_holds(Scenario { operations, reaches, ..FORMED }, &Always::ALL);
 }
 
 #[test]
@@ -184,6 +182,13 @@ fn without_a_tombstone_a_member_that_has_forgotten_elects_a_stale_one() {
 fn without_a_tombstone_an_old_node_and_a_forgotten_one_revive_a_group_after_a_recovery() {
     let rules = Rules { tombstones: false, ..Rules::ALL };
     assert_breaks(Scenario { rules, ..FORMED }, Always::NoFormerGroupWithoutItsMajority);
+}
+
+#[test]
+fn if_a_source_does_not_wait_a_survivor_and_a_lost_node_keep_the_former_group_alive() {
+    let rules = Rules { sources_wait_for_survivors: false, ..Rules::ALL };
+    let scenario = Scenario { rules, operations: &[RecoverTwo], ..FORMED };
+    assert_breaks(scenario, Always::NoFormerGroupWithoutItsMajority);
 }
 
 #[test]

@@ -10,7 +10,6 @@ use libraft::log::Record;
 use libraft::runtime::{Environment, SteppedNode, Turn};
 use libraft::snapshot::BlockSizes;
 
-use crate::disk::Folder;
 use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::NodeRun;
 use crate::large_state::SparseStore;
@@ -35,17 +34,14 @@ const APPLY_THREADS_MAX: usize = 64;
 impl World {
     /// Opens a node that is down.
     pub fn open(&mut self, node: usize) {
-        if self.nodes[node].running.is_some() {
+        if self.nodes[node].running.is_some() || self.nodes[node].is_held_down {
             return;
         }
-        self.last_run += 1;
-        let place = self.nodes[node].place();
-        let run = NodeRun { hub: self.hub.clone(), node, id: self.last_run, place };
-        self.hub.core().set_run(node, run.id);
+        let run = self.begin_run(node);
         match self.try_open(&run) {
             Ok(running) => {
                 self.hub.count("opened");
-                self.nodes[node].damaged = false;
+                (self.nodes[node].damaged, self.nodes[node].last_run) = (false, run.id);
                 self.nodes[node].running = Some(running);
                 self.start_groups(node);
                 let mut core = self.hub.core();
@@ -60,12 +56,24 @@ impl World {
         }
     }
 
+    /// Whether a node that is down fails to open with this code. If not, the world must end.
+    pub fn refuses_to_open(&mut self, node: usize, code: Code) -> bool {
+        let run = self.begin_run(node);
+        let opened = self.try_open(&run);
+        self.hub.core().set_run(node, 0);
+        self.forget_tasks(run.id);
+        opened.is_err_and(|error| error.code == code)
+    }
+
+    fn begin_run(&mut self, node: usize) -> NodeRun {
+        self.last_run += 1;
+        self.hub.core().set_run(node, self.last_run);
+        NodeRun { hub: self.hub.clone(), node, id: self.last_run, place: self.nodes[node].place() }
+    }
+
     fn try_open(&mut self, run: &NodeRun) -> Result<Running> {
         let node = &self.nodes[run.node];
-        let folder = |root| {
-            Folder::new(&self.hub, &node.disk, root)
-                .map_err(|error| Error::from_io("create", root, &error))
-        };
+        let folder = |root| self.folder(run.node, root);
         let (data, log, snapshots) = (folder("")?, folder("log")?, folder("snapshots")?);
         let claimed = Claim {
             cluster: CLUSTER,
@@ -155,7 +163,7 @@ impl World {
                 self.wipe(node);
             }
             Code::WrongIdentity | Code::DirectoryInUse
-                if self.nodes[node].set_back || self.nodes[node].is_copy =>
+                if self.nodes[node].is_to_be_emptied() || self.nodes[node].is_copy =>
             {
                 self.hub.count("marked directories refused");
             }
@@ -394,6 +402,8 @@ impl World {
         let place = run.place;
         self.hub.observe(move |see| see(&Observation::Crashed { place }));
         self.hub.note(|| format!("node {} crashes (power: {power})", node + 1));
+        self.hub.core().set_run(node, 0);
+        stepped.end_groups();
         self.over(node, run.id);
         drop(stepped);
         self.between_runs(node);

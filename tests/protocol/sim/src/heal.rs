@@ -59,6 +59,7 @@ impl World {
     pub fn heal(&mut self, judge: &mut dyn Judge) {
         self.hub.note(|| "the world is healed".to_string());
         self.end_faults();
+        self.settle_recovery(judge);
         match self.ledger.is_some() {
             true => self.heal_catalog(judge),
             false => self.heal_groups(judge),

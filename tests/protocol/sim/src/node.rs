@@ -58,6 +58,12 @@ pub struct Node {
     /// An older image of its directory was restored. The directory counts as lost, and
     /// will be emptied.
     pub set_back: bool,
+    /// It was named as lost in a recovery, although it still has its directory.
+    pub is_written_off: bool,
+    /// The operator keeps it from starting.
+    pub is_held_down: bool,
+    /// The last run in which it has opened its directory.
+    pub last_run: RunId,
     /// The runs of the nodes that remember a later state than that image has.
     pub witnesses: Vec<RunId>,
     /// A bit in its files will be flipped when it is closed gracefully.
@@ -170,6 +176,11 @@ impl Seen {
 impl Node {
     pub fn place(&self) -> Place {
         Place { node_id: self.index as u64 + 1, incarnation: self.incarnation }
+    }
+
+    /// Whether its directory counts as lost, so that its peers may stop it.
+    pub fn is_to_be_emptied(&self) -> bool {
+        self.set_back || self.is_written_off
     }
 
     pub fn run(&self) -> Option<&NodeRun> {

@@ -116,9 +116,16 @@ pub enum Observation<'a> {
     ToldOfRollback { place: Place },
     /// The operator has lifted the mark of such a node by force, so it runs until it is told again.
     MarkLifted { place: Place },
-    /// The operator has made a stopped node the only member of a group, with these records. `held`
-    /// is its log afterwards.
-    Recovered { place: Place, records: Vec<Record>, held: Held },
+    /// A plan for these directories does not keep the formation of a group. It continues from the
+    /// log of `source`, or is lost.
+    Planned { group_id: GroupId, survivors: Vec<Place>, source: Option<Place> },
+    /// A plan has made a stopped node the only voter of a group. `held` is its log afterwards,
+    /// which is a new one if the group `is_rebuilt`, as a catalog is.
+    Recovered { place: Place, held: Held, is_rebuilt: bool },
+    /// A plan has taken any other replica out of its formation.
+    SteppedAside { place: Place, held: Held },
+    /// A directory that was named as lost is about to start.
+    Returns { place: Place },
     /// The operator has deleted a group on a stopped node. `held` is what is left of it.
     Forgot { place: Place, group_id: GroupId, held: Option<Held> },
     /// A catalog has evicted a replica, and its node deletes the log with the records up to `lsn`.

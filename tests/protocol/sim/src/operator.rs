@@ -9,15 +9,17 @@ mod calls;
 mod directories;
 mod moves;
 mod programs;
+mod recovery;
 mod repairs;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use libraft::ids::{GroupId, Index, Term, Uuid};
-use libraft::{Group, GroupStatus, Member, Role};
+use libraft::ids::{GroupId, Term, Uuid};
+use libraft::{Backup, Group, GroupStatus, Member, Role};
 
 pub use directories::DetachedVolume;
 pub use programs::is_poison;
+pub use recovery::Recoveries;
 
 use crate::event::{Event, MS};
 use crate::hub::NodeRun;
@@ -35,7 +37,7 @@ pub struct Notes {
     changing: Vec<NodeRun>,
     /// A change was refused because the founder runs with a list of only itself.
     founder_refuses: bool,
-    backups: Vec<(Uuid, Index)>,
+    backups: Vec<Backup>,
     has_poison: bool,
     /// The formations that skip the poisoned entry.
     skipping: Vec<Uuid>,
@@ -65,6 +67,9 @@ impl World {
         let delay = self.random.between(100 * MS, idle_max);
         self.hub.core().after(delay, Event::Operator { group });
         self.require_timeouts();
+        if group == 0 && !self.are_repairs_paused {
+            self.continue_recovery();
+        }
         if self.ledger.is_some() {
             return self.operate_catalog();
         }
@@ -75,7 +80,9 @@ impl World {
         }
         self.give_up_list(group);
         let is_alone = self.led(group).is_some_and(|led| led.members.len() == 1);
-        if self.is_healed() || is_alone || self.random.once_in(self.swarm.repairs_once_in) {
+        let is_due =
+            self.is_healed() || is_alone || self.random.once_in(self.swarm.repairs_once_in);
+        if is_due && !self.recoveries.is_halfway() {
             self.repair(group);
         }
         let node = self.any_node();
@@ -98,7 +105,12 @@ impl World {
         self.hub.note(|| format!("operator: {action} at node {}, group {}", node + 1, group + 1));
         // Actions that end a history are rarer, so that the next history can make progress.
         let is_due = self.random.once_in(3);
+        let is_recovering =
+            self.recoveries.is_halfway() || self.nodes.iter().any(|node| node.is_written_off);
         match action {
+            // The world could no longer tell which directories count.
+            Fault::MissingVolume | Fault::OldImage | Fault::OldList | Fault::Restore
+                if is_recovering => {}
             Fault::Membership => self.change_members(group, node, false),
             Fault::ForcedChange => self.change_members(group, node, true),
             Fault::Transfer => self.transfer(group, node),
@@ -112,7 +124,7 @@ impl World {
             Fault::OldList => self.redeploy_with_old_list(),
             Fault::LostState => self.lose_state(node),
             Fault::Forget if is_due || self.can_lose(node) => self.forget(group, node),
-            Fault::Recover if is_due => drop(self.recover(group, node)),
+            Fault::Recover if is_due => self.recover_without_some(),
             Fault::Restore if is_due && self.has_backup(group) => {
                 let overlooks_once_in = self.random.below(4);
                 self.restore(overlooks_once_in);
@@ -147,7 +159,8 @@ impl World {
     pub fn led(&self, group: usize) -> Option<ReplicaStatus> {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
         let term = |node: usize| -> Option<Term> {
-            let status = self.status_on(node, group_id).filter(|_| self.nodes[node].serves())?;
+            let counts = self.nodes[node].serves() && !self.nodes[node].is_written_off;
+            let status = self.status_on(node, group_id).filter(|_| counts)?;
             (status.role == Role::Leader && Some(status.formation) == kept).then_some(status.term)
         };
         let leaders = (0..self.nodes.len()).filter_map(|node| Some((term(node)?, node)));

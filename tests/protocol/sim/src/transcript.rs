@@ -72,8 +72,13 @@ impl fmt::Display for Observation<'_> {
             Observation::ToldOfRollback { place } => write!(f, "{place} is told of its rollback"),
             Observation::MarkLifted { place } => write!(f, "the mark of {place} is lifted"),
             Observation::Recovered { place, held, .. } => {
-                write!(f, "{place} is made the only member of {held}")
+                write!(f, "{place} is made the only voter of {held}")
             }
+            Observation::Planned { group_id, source, .. } => {
+                write!(f, "group {group_id} is to continue from {source:?}")
+            }
+            Observation::SteppedAside { place, held } => write!(f, "{place} steps aside in {held}"),
+            Observation::Returns { place } => write!(f, "{place} was named as lost, and returns"),
             Observation::Forgot { place, group_id, .. } => {
                 write!(f, "{place} forgets group {group_id}")
             }

@@ -24,6 +24,8 @@ pub struct View {
     /// The incoming and the outgoing half. Both are empty until a new member has
     /// its first snapshot.
     pub voters: [Vec<(RaftId, Place)>; 2],
+    /// The survivors that the source of a recovery waits for, until it has led.
+    pub awaited: Vec<Place>,
     /// The replica has met another formation and stopped permanently.
     pub has_stopped: bool,
     /// The replica has reported that it lacks its state, and has received none since.
@@ -32,8 +34,16 @@ pub struct View {
 
 impl View {
     pub fn new(formation: Uuid, raft_id: RaftId) -> View {
-        let voters = Default::default();
-        View { formation, raft_id, commit: 0, voters, has_stopped: false, lacks_state: false }
+        let (voters, awaited) = Default::default();
+        View {
+            formation,
+            raft_id,
+            commit: 0,
+            voters,
+            awaited,
+            has_stopped: false,
+            lacks_state: false,
+        }
     }
 
     pub fn has_voters(&self) -> bool {
@@ -92,6 +102,9 @@ impl World {
         let view = known.views.entry(group_id).or_insert(View::new(formation, raft_id));
         (view.formation, view.raft_id) = (formation, raft_id);
         view.commit = if status.first_index > 0 { commit_index } else { view.commit };
+        if status.role == Role::Leader {
+            view.awaited.clear();
+        }
         let mut problems = status.warning.iter().chain(&status.failure);
         if problems.any(|problem| matches!(problem.code, Code::RestoreFailed | Code::Corrupted)) {
             view.lacks_state = true;
@@ -174,6 +187,7 @@ impl World {
             !view.has_majority(|raft_id, place| !self.is_gone(view.formation, raft_id, place))
         };
         lacks_majority(newest)
+            || newest.awaited.iter().any(|place| self.lost.contains(place))
             || holders().any(|(node, view)| newest.has_voter(node.place()) && lacks_majority(view))
     }
 

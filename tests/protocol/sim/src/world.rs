@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use libraft::disk::MemoryDisk;
 use libraft::error::Code;
-use libraft::ids::{Index, NodeId, RaftId, Uuid};
+use libraft::ids::{NodeId, RaftId, Uuid};
 use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
@@ -21,7 +21,7 @@ use crate::network::Net;
 use crate::node::{HostedGroup, Node, Seen};
 use crate::object_store::{CalledStore, ObjectStore};
 use crate::observation::{Judge, Observation, Place, Violation};
-use crate::operator::{is_poison, SharedNotes};
+use crate::operator::{is_poison, Recoveries, SharedNotes};
 use crate::random::Random;
 use crate::report::Report;
 use crate::settings::{Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, STORE_SEEDS};
@@ -55,6 +55,7 @@ pub struct World {
     pub lost: BTreeSet<Place>,
     /// Members that have forgotten their group: their formation and raft id.
     pub forgotten: BTreeSet<(Uuid, RaftId)>,
+    pub recoveries: Recoveries,
     /// Some state machine has lost its state, or may have to discard it.
     pub destroys_states: bool,
     /// How many directories were created after the initial ones.
@@ -78,8 +79,8 @@ pub struct Plan {
     pub initial: Vec<usize>,
     /// The initial members whose programs no longer pass the list.
     pub without_list: BTreeSet<usize>,
-    /// The programs pass `restore_from`, with this index.
-    pub restore_index: Option<Index>,
+    /// The programs pass `backup_to`, and the operator answers them with this backup, or with none.
+    pub beginning: Option<Option<String>>,
     pub shape: MachineShape,
     pub created_at: Time,
     /// It must serve clients in a healed world. Of a catalog's groups, only those that it lists do.
@@ -93,8 +94,8 @@ pub struct Plan {
     pub notes: SharedNotes,
     /// All formations that the group has had. The operator keeps the last remaining one.
     pub formations: Vec<Uuid>,
-    /// The formations created by `recover`.
-    pub recovered: Vec<Uuid>,
+    /// The formations that recoveries have begun.
+    pub recovered: BTreeSet<Uuid>,
     /// The group has not formed since it was created or restored.
     pub may_form: bool,
     /// The group may form although it exists, so the operator will not keep the new formation.
@@ -170,6 +171,7 @@ impl World {
             archive: ObjectStore::new(Random::new(random.next())),
             lost: BTreeSet::new(),
             forgotten: BTreeSet::new(),
+            recoveries: Recoveries::default(),
             destroys_states: false,
             directories: 0,
             newest_program: 0,
@@ -363,17 +365,18 @@ impl World {
         options.initial_members = moved.unwrap_or(options.initial_members);
         options.machine_version = options.machine_version.max(known.machine_version);
         let group_id = options.group_id;
-        let (timeout, is_set_back) = (options.proposal_timeout_ms * MS, known.set_back);
+        let (timeout, is_lost) = (options.proposal_timeout_ms * MS, known.is_to_be_emptied());
         let (behaviour, place) = (known.behaviour.clone(), known.place());
         let store = known.stores.entry(group_id).or_default().clone();
         let Some(running) = known.in_run(run) else { return };
         if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
             return;
         }
-        if let Some(index) = plan.restore_index {
+        if plan.beginning.is_some() {
             let archive = CalledStore { store: self.archive.clone(), run: running.run.clone() };
-            options.restore_from = Some(Arc::new(archive));
-            options.restore_index = index;
+            options.backup_to = Some(Arc::new(archive));
+            // The operator may choose any backup that it has made.
+            (options.retained_backups, options.retained_backup_days) = (0, 0);
         }
         let shared = crate::machine::Shared::default();
         let machine = RegisterMachine {
@@ -397,7 +400,7 @@ impl World {
                 self.caller.runs(run, group_id, RunningGroup { group, shared, timeout });
                 self.hub.count("groups started");
             }
-            Err(error) if error.code == Code::Closed || is_set_back => {}
+            Err(error) if error.code == Code::Closed || is_lost => {}
             Err(error) => {
                 let what = format!("group {group_id} does not start at {place:?}: {error}");
                 self.hub.break_rule(Violation { rule: "start", what });
@@ -464,11 +467,14 @@ impl World {
     fn group_failed(&mut self, node: usize, group_id: u64, failure: &libraft::Error) {
         // These stay as they are until the operator acts. They must vote meanwhile, or must not.
         let is_faulty = self.hub.core().nodes[node].apply_fails;
-        if self.nodes[node].is_copy || self.nodes[node].set_back || is_poison(failure) || is_faulty
+        if self.nodes[node].is_copy
+            || self.nodes[node].is_to_be_emptied()
+            || is_poison(failure)
+            || is_faulty
         {
             return;
         }
-        if self.is_told_to_stop(node) && !self.nodes[node].set_back {
+        if self.is_told_to_stop(node) {
             let what = format!("node {} is taken for a copy of itself: {failure}", node + 1);
             self.hub.break_rule(Violation { rule: "copy", what });
         }
@@ -591,6 +597,9 @@ impl Node {
             down_since: 0,
             damaged: false,
             set_back: false,
+            is_written_off: false,
+            is_held_down: false,
+            last_run: 0,
             witnesses: Vec::new(),
             flip: false,
             image: None,
@@ -644,7 +653,7 @@ impl Plan {
             options,
             initial,
             without_list: BTreeSet::new(),
-            restore_index: None,
+            beginning: None,
             shape: MachineShape::drawn(random),
             created_at: if at == 0 { 0 } else { random.below(10) * SECOND },
             is_served: true,
@@ -653,7 +662,7 @@ impl Plan {
             voters_min: if random.once_in(6) { 1 } else { 2 },
             notes: SharedNotes::default(),
             formations: Vec::new(),
-            recovered: Vec::new(),
+            recovered: BTreeSet::new(),
             may_form: true,
             forms_by_mistake: false,
             has_lost_founder: false,

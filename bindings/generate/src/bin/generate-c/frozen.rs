@@ -27,10 +27,14 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
          problem role",
     ),
     ("GroupEvent", "event", "role term index node_id bytes total_bytes code"),
-    ("Backup", "backup", "group_id index term bytes written_bytes"),
-    ("ArchivedBackup", "archived_backup", "cluster formation made_at_seconds backup"),
+    (
+        "Backup",
+        "backup",
+        "group_id index term bytes written_bytes name chain cluster formation generation data voters
+         machine_version made_at_seconds is_deleted",
+    ),
     ("BackupList", "backup_list", "backups problems"),
-    ("FindOptions", "find_options", "before_index verify"),
+    ("FindOptions", "find_options", "before_seconds verify"),
     ("Item", "store_item", "key value create_revision mod_revision version lease"),
     ("Page", "store_page", "items count revision more"),
     ("Event", "store_event", "item previous kind"),
@@ -55,8 +59,12 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
         "revision compacted_revision applied_index keys used_bytes history_bytes leases watchers
          idempotency_keys idempotency_bytes limits",
     ),
-    ("GroupSpec", "group_spec", "group_id members data machine_version"),
-    ("CatalogGroup", "catalog_group", "group_id generation members leaving problem data settled"),
+    ("GroupSpec", "group_spec", "group_id members data machine_version backup"),
+    (
+        "CatalogGroup",
+        "catalog_group",
+        "group_id generation members leaving problem data settled lost",
+    ),
 ];
 
 /// The structs that are written by hand, for the classes that other languages have.

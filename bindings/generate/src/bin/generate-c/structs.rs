@@ -39,6 +39,9 @@ fn options(of: &Struct, fields: Vec<&Field>) -> Result<String> {
         let crossing = input("self.", &field.name, &field.ty)?;
         let assignment = format!("read.{} = {};", field.name, crossing.conversion);
         body += &match crossing.is_pointer() {
+            true if matches!(field.ty, Type::Text) => {
+                format!("if !self.{}.is_null() {{ {assignment} }}", crossing.name)
+            }
             true => assignment,
             false => format!("if self.{} != 0 {{ {assignment} }}", crossing.name),
         };

@@ -1,7 +1,7 @@
 //! Executes the effects of replicas: records go to the log, messages to peers, work to state
 //! machines, and completions to the program.
 
-use super::super::snapshots::delete_if_unused;
+use super::super::snapshots::{self, delete_if_unused};
 use super::EventLoop;
 use crate::directory::Mark;
 use crate::log::FinishedBarrier;
@@ -33,6 +33,9 @@ impl EventLoop {
         self.disk.append(hosted, effects);
         if let Some(snapshot) = hosted.take_refused() {
             delete_if_unused(&self.node, hosted, snapshot);
+        }
+        if let Some(fetch) = effects.fetch.take() {
+            snapshots::fetch(&self.node, hosted, fetch);
         }
         self.peers.send(&mut self.groups, key, &mut effects.messages);
         for work in effects.work.drain(..) {

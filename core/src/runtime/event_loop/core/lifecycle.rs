@@ -10,7 +10,7 @@ use super::super::snapshots;
 use super::EventLoop;
 use crate::directory::Directory;
 use crate::log::RecoveredGroup;
-use crate::replica::{is_tombstone, Event, InitialState, Replica};
+use crate::replica::{is_tombstone, Event, Fetched, Replica};
 use crate::runtime::calls::completions::{Call, Delivered};
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{stopped, Command, NewMachine, Taken};
@@ -113,18 +113,14 @@ impl EventLoop {
 
     fn run_replica(&mut self, key: GroupKey, replica: Box<Replica<Call>>, held: RecoveredGroup) {
         self.openings.finish(key);
-        let awaits_backup = replica.awaits_backup();
         // Later changes reach every running replica.
         let log_limit = Event::LogLimit { bytes: self.disk.log().compact_after_bytes() };
         let conditions =
             [self.space.event(key), log_limit].into_iter().chain(self.shortages.events());
         self.groups.run(key, replica, held, conditions);
-        if let (true, Some(hosted)) = (awaits_backup, self.groups.get(key)) {
-            snapshots::fetch_initial_state(&self.node, hosted);
-        }
     }
 
-    pub(super) fn fetched_backup(&mut self, key: GroupKey, fetched: Result<InitialState>) {
+    pub(super) fn fetched_backup(&mut self, key: GroupKey, fetched: Result<Fetched>) {
         // Otherwise the group is stopping, which may be why the archive failed.
         if !self.shutdown.has_begun() {
             snapshots::on_fetched(&self.node, &mut self.groups, key, fetched);

@@ -246,13 +246,11 @@ impl EventLoop {
                 }
             }
             Inbound::Marked { mark } => self.mark_directory(mark),
-            Inbound::Doubted { by, is_proven } => {
-                match is_proven && (self.peers.shares_group_with(by) || self.stopped.lists(by)) {
-                    true => self.mark_directory(Mark::RolledBack { told_by: by.node_id }),
-                    false => self
-                        .node
-                        .monitor()
-                        .record_rollback_claim(by.node_id, self.node.system().now()),
+            Inbound::Doubted { by, mark, is_proven } => {
+                if is_proven && (self.peers.shares_group_with(by) || self.stopped.lists(by)) {
+                    self.mark_directory(mark);
+                } else if matches!(mark, Mark::RolledBack { .. }) {
+                    self.node.monitor().record_rollback_claim(by.node_id, self.node.system().now());
                 }
             }
             Inbound::Snapshot { peer, stream } => {

@@ -322,6 +322,9 @@ impl HostedGroup {
             Ok(Opened { applied_index, .. }) if self.queue.kind == MachineKind::OnDisk => {
                 Some(Event::MachineOpened { applied_index })
             }
+            Ok(_) if self.replica().is_some_and(Replica::awaits_successor) => {
+                Some(Event::MachineOpened { applied_index: 0 })
+            }
             // A crash interrupted a restore. The replica repeats it.
             Ok(_) if self.held().is_some_and(|held| held.unrestored.is_some()) => {
                 Some(Event::MachineOpened { applied_index: 0 })

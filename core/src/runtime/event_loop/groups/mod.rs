@@ -276,10 +276,6 @@ impl Groups {
         hosted.enter(Stage::Running(replica));
         hosted.queue.push(Work::Open);
         hosted.mark_dirty(&mut self.dirty);
-        // They may have changed while the replica was being opened.
-        if let Some(formations) = hosted.group.formations() {
-            self.step(key, Event::Formations(formations));
-        }
         if self.shares.is_drained() {
             self.step(key, Event::Drain { is_drained: true });
         }

@@ -195,10 +195,10 @@ impl Groups {
                 }
             }
             Event::ReadIndex { completion, .. }
-            | Event::CheckFitness { completion, .. }
             | Event::WaitForRoom { completion, .. }
             | Event::ChangeMembership { completion, .. }
             | Event::TransferLeadership { completion, .. }
+            | Event::Begin { completion, .. }
             | Event::SkipEntry { completion, .. }
             | Event::TakeSnapshot { completion } => self.complete(key, completion, Err(error)),
             _ => {}
@@ -216,10 +216,10 @@ pub(super) fn carries_call(event: &Event<Call>) -> bool {
         event,
         Event::Propose { .. }
             | Event::ReadIndex { .. }
-            | Event::CheckFitness { .. }
             | Event::WaitForRoom { .. }
             | Event::ChangeMembership { .. }
             | Event::TransferLeadership { .. }
+            | Event::Begin { .. }
             | Event::SkipEntry { .. }
             | Event::TakeSnapshot { .. }
     )
@@ -229,7 +229,6 @@ fn timeout_of(event: &mut Event<Call>) -> Option<&mut u64> {
     match event {
         Event::Propose { timeout_ticks, .. }
         | Event::ReadIndex { timeout_ticks, .. }
-        | Event::CheckFitness { timeout_ticks, .. }
         | Event::WaitForRoom { timeout_ticks, .. }
         | Event::ChangeMembership { request: ChangeRequest { timeout_ticks, .. }, .. }
         | Event::TransferLeadership { timeout_ticks, .. } => Some(timeout_ticks),

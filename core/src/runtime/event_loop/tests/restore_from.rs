@@ -15,6 +15,7 @@ use crate::machine::{
 use crate::os::lock::Mutex;
 use crate::snapshot::DirectoryStorage;
 use crate::types::ids::Index;
+use crate::types::problem::ProblemKind;
 use crate::types::storage::Storage;
 
 /// Runs each background job synchronously, so that every run changes the disk in the same order.
@@ -26,12 +27,14 @@ impl System for OneThread {
         self.0.now()
     }
 
-    fn spawn(&self, _: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {
-        body();
+    fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {
+        // The schedule of backups would never return.
+        if name != "libraft-timer" {
+            body();
+        }
         Ok(())
     }
 
-    /// A restore is retried after each fault, and the tests cause hundreds.
     fn sleep(&self, _: Duration) {
         std::thread::yield_now();
     }
@@ -145,13 +148,22 @@ struct Member {
     text: Arc<Mutex<Vec<u8>>>,
 }
 
+fn is_stuck(group: &Group) -> Option<Error> {
+    let warning = group.status().ok()?.warning?;
+    let kind = warning.problem.as_ref()?.kind;
+    matches!(kind, ProblemKind::BackupUnavailable | ProblemKind::AwaitsRestore).then_some(warning)
+}
+
 impl Member {
     fn start(disks: &Disks, restore_from: Option<Arc<dyn Storage>>) -> Result<Member> {
+        Member::start_with(disks, GroupOptions { restore_from, ..Stepped::group_options() })
+    }
+
+    fn start_with(disks: &Disks, options: GroupOptions) -> Result<Member> {
         let Disks { disk, data, state } = disks;
         let disks = [data.clone(), disk.clone(), disk.clone()];
         let stepped = Stepped::open_on(disks, Arc::new(OneThread::default()))?;
         let text: Arc<Mutex<Vec<u8>>> = Arc::default();
-        let options = GroupOptions { restore_from, ..Stepped::group_options() };
         let machine = match state.clone() {
             Some(durable) => {
                 Machine::on_disk(TextOnDisk { text: Text(text.clone()), index: 0, durable })
@@ -162,7 +174,8 @@ impl Member {
         let mut member = Member { stepped, group, text };
         let (ready, is_ready) = callback();
         member.group.read_index().timeout(Duration::from_secs(60)).on_complete(ready)?;
-        member.stepped.result(&is_ready)?;
+        // It would try again after a fault, for as long as the disk has no power.
+        member.stepped.result_unless(&is_ready, || is_stuck(&member.group))?;
         Ok(member)
     }
 
@@ -196,6 +209,16 @@ fn a_power_cut_while_a_new_group_begins_with_a_backup_costs_nothing() {
 #[test]
 fn a_power_cut_while_an_on_disk_machine_begins_with_a_backup_costs_nothing() {
     cut_the_power_at_every_step(|| Disks { state: Some(Arc::default()), ..Disks::default() });
+}
+
+#[test]
+fn a_new_group_does_not_form_empty_beside_its_backups() {
+    let archive = DirectoryStorage::open(Arc::new(MemoryDisk::new()), 0).unwrap();
+    let archive: Arc<dyn Storage> = Arc::new(archive);
+    let options = GroupOptions { backup_to: Some(archive.clone()), ..Stepped::group_options() };
+    Member::start_with(&Disks::default(), options.clone()).unwrap().back_up(&archive);
+    let error = Member::start_with(&Disks::default(), options).err().expect("it waits");
+    assert_eq!(error.problem.unwrap().kind, ProblemKind::AwaitsRestore);
 }
 
 fn cut_the_power_at_every_step(new_disks: fn() -> Disks) {

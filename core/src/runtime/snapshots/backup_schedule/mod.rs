@@ -1,4 +1,4 @@
-//! Backs up the groups that have `backup_to`, and prunes their archives.
+//! Backs up the groups that have `backup_to`, and applies their retention.
 //!
 //! The leader of a group runs its schedule. The event loop takes no part in it: a timer job,
 //! which runs only while there is such a group, starts the jobs that are due (`job.rs`), and
@@ -6,45 +6,32 @@
 //! backup is due.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Instant;
 
+use super::super::calls::backup_call::BackupDone;
 use super::super::calls::completions::Completions;
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::GroupKey;
 use super::super::supervisor::{Lane, POLL_INTERVAL, SCHEDULED_JOBS_MAX};
-use super::back_up::{Backups, Running};
+use super::back_up::Backups;
 use super::program_storage::ProgramStorage;
-use crate::backup::{Place, Work};
-use crate::directory::Identity;
 use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
-use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::error::Error;
 use crate::types::storage::Storage;
 use job::{Findings, Job};
-use timetable::{Task, Timetable};
+use timetable::{GoodBackup, Timetable};
 
 mod job;
-mod known_archives;
-mod pruning;
-mod repairs;
 mod timetable;
 
 /// How many backups run at a time. Those whose archive hangs do not count.
 const BACKUPS_MAX: usize = 4;
-/// How many prunes run at a time, of which one may be `Pruning::Alone`.
-const PRUNES_MAX: usize = 4;
 
 /// The schedules of a node's groups.
 pub(in crate::runtime) struct BackupSchedule {
-    cluster: String,
-    node_id: NodeId,
-    /// The data directory.
-    directory: PathBuf,
-    /// Differs between the openings of a node, so that the ids of their marks do.
-    first_id: u128,
     backups: Arc<Backups>,
     completions: Arc<Completions>,
     /// All times of a schedule are milliseconds since this instant, so they ignore the wall clock.
@@ -56,60 +43,24 @@ pub(in crate::runtime) struct BackupSchedule {
 struct State {
     groups: BTreeMap<GroupKey, Box<ScheduledGroup>>,
     has_timer: bool,
-    job_count: u64,
 }
 
 struct ScheduledGroup {
     group: Arc<GroupHandle>,
     archive: Arc<ProgramStorage>,
     timetable: Timetable,
-    /// A running job has them.
-    findings: Findings,
-    /// The group's last verified backup.
-    verified: Option<Place>,
-    /// Whether a job other than a prune is running.
-    is_running: bool,
-    pruning: Option<Pruning>,
-}
-
-/// The running prune of a group.
-#[derive(Clone, Copy, PartialEq)]
-enum Pruning {
-    /// The group's next backup waits, so that it cannot make garbage faster than that is removed.
-    Alone,
-    /// It removes the garbage of other groups too, for which this one must not wait.
-    Beside { since_ms: i64 },
-}
-
-impl ScheduledGroup {
-    fn is_free_for(&self, task: Task) -> bool {
-        !self.is_running
-            && self.pruning.is_none_or(|it| it != Pruning::Alone && task != Task::Prune)
-    }
-
-    /// Whether the group's last verified backup is among `places`, which are ordered by group.
-    fn is_backed_up_in(&self, places: &[Place]) -> bool {
-        self.verified.as_ref().is_some_and(|own| {
-            let first = places.partition_point(|it| it.group_id < own.group_id);
-            places[first..].iter().take_while(|it| it.group_id == own.group_id).any(|it| it == own)
-        })
-    }
+    /// `None` while a job runs, which has them.
+    findings: Option<Findings>,
+    /// Whether a backup was made by hand since the last job began.
+    has_news: bool,
 }
 
 impl BackupSchedule {
     pub(in crate::runtime) fn new(
-        identity: &Identity,
-        directory: &Path,
         backups: &Arc<Backups>,
         completions: &Arc<Completions>,
     ) -> Arc<BackupSchedule> {
-        let opening = u128::from(identity.boot_counter) << 64;
         Arc::new(BackupSchedule {
-            cluster: identity.cluster.clone(),
-            node_id: identity.node_id,
-            // The program may change the current directory.
-            directory: std::path::absolute(directory).unwrap_or_else(|_| directory.into()),
-            first_id: u128::from_be_bytes(identity.incarnation.0) ^ opening,
             backups: backups.clone(),
             completions: completions.clone(),
             epoch: backups.system.now(),
@@ -138,15 +89,12 @@ impl BackupSchedule {
                 Arc::new(ProgramStorage::new(storage.clone(), supervisor, lane, options))
             }
         };
-        let (timetable, findings) = (Timetable::new(interval_ms), Findings::default());
         let scheduled = ScheduledGroup {
             group: group.clone(),
             archive,
-            timetable,
-            findings,
-            verified: None,
-            is_running: false,
-            pruning: None,
+            timetable: Timetable::new(interval_ms),
+            findings: Some(Findings::default()),
+            has_news: false,
         };
         state.groups.insert(group.key, Box::new(scheduled));
         let had_timer = std::mem::replace(&mut state.has_timer, true);
@@ -161,6 +109,24 @@ impl BackupSchedule {
         }
     }
 
+    /// Wraps the end of a backup by hand. If it goes to `backup_to` and this replica leads, the
+    /// schedule then verifies it, so that the status shows it.
+    pub(in crate::runtime) fn follow(
+        self: &Arc<Self>,
+        group: &GroupHandle,
+        archive: &Arc<dyn Storage>,
+        done: BackupDone,
+    ) -> BackupDone {
+        if !group.options.backup_to.as_ref().is_some_and(|it| Arc::ptr_eq(it, archive)) {
+            return done;
+        }
+        let (schedule, key) = (self.clone(), group.key);
+        Box::new(move |result| {
+            schedule.update(key, |scheduled| scheduled.has_news |= result.is_ok());
+            done(result);
+        })
+    }
+
     /// Publishes the state of each schedule, and starts the jobs that are due. Returns whether any
     /// group is left.
     fn poll(self: &Arc<Self>) -> bool {
@@ -170,16 +136,11 @@ impl BackupSchedule {
         let ended: Vec<GroupKey> = ended.map(|(key, _)| *key).collect();
         let ended: Vec<_> = ended.iter().filter_map(|key| state.groups.remove(key)).collect();
         for scheduled in state.groups.values_mut() {
-            let (hang, is_running) =
-                (scheduled.archive.hang(), !scheduled.is_free_for(Task::BackUp));
-            let ScheduledGroup { group, timetable, pruning, .. } = &mut **scheduled;
+            let ScheduledGroup { group, archive, timetable, findings, .. } = &mut **scheduled;
             timetable.set_term(group.leader_term(), now_ms);
+            let hang = archive.hang();
             let hang = hang.as_ref().map(|call| (call.label(), call.idle()));
-            let mut report = timetable.report(now_ms, is_running, hang);
-            if let Some(Pruning::Beside { since_ms }) = *pruning {
-                report.failure = report.failure.or_else(|| timetable.slow_prune(now_ms - since_ms));
-            }
-            group.publish_backups(report);
+            group.publish_backups(timetable.report(now_ms, findings.is_none(), hang));
         }
         let jobs = self.take_due_jobs(&mut state, now_ms);
         state.has_timer = !state.groups.is_empty();
@@ -187,61 +148,38 @@ impl BackupSchedule {
         drop(state);
         // Dropping an archive runs the program's code.
         drop(ended);
-        for (task, job) in jobs {
-            self.backups
-                .supervisor
-                .run(Lane::Schedule, "a scheduled backup or prune", move |_| job.run(task));
+        for job in jobs {
+            self.backups.supervisor.run(Lane::Schedule, "a scheduled backup", move |_| job.run());
         }
         has_timer
     }
 
-    fn take_due_jobs(self: &Arc<Self>, state: &mut State, now_ms: i64) -> Vec<(Task, Job)> {
-        let (mut running, mut backups, mut prunes, mut due) = (0, 0, 0, Vec::new());
-        // Prunes begin one by one, since they may be those of the same archive.
-        let mut prunes_alone = false;
+    fn take_due_jobs(self: &Arc<Self>, state: &mut State, now_ms: i64) -> Vec<Job> {
+        let (mut running, mut working, mut due) = (0, 0, Vec::new());
         for (key, scheduled) in &state.groups {
-            let ScheduledGroup { is_running, pruning, .. } = **scheduled;
-            running += usize::from(is_running) + usize::from(pruning.is_some());
-            if scheduled.archive.hang().is_some() {
-                continue;
-            }
-            backups += usize::from(is_running);
-            prunes += usize::from(pruning.is_some());
-            prunes_alone |= pruning == Some(Pruning::Alone);
-            if !is_running && scheduled.group.check_in_service().is_ok() {
-                let tasks = scheduled.timetable.due(now_ms, scheduled.findings.has_seen_backup);
-                due.extend(tasks.map(|(task, due_ms)| (task, due_ms, *key)));
+            let (is_running, hangs) = (scheduled.findings.is_none(), scheduled.archive.hang());
+            running += usize::from(is_running);
+            working += usize::from(is_running && hangs.is_none());
+            if !is_running && hangs.is_none() && scheduled.group.check_in_service().is_ok() {
+                let due_ms = scheduled.timetable.due_ms();
+                due.extend(due_ms.filter(|it| *it <= now_ms || scheduled.has_news).zip(Some(*key)));
             }
         }
         due.sort();
-        let mut jobs = Vec::new();
-        for (task, _, key) in due {
-            let Some(scheduled) = state.groups.get_mut(&key) else { continue };
-            let findings = match task {
-                _ if !scheduled.is_free_for(task) || running == SCHEDULED_JOBS_MAX => continue,
-                Task::Prune if !prunes_alone && prunes < PRUNES_MAX => {
-                    (prunes_alone, scheduled.pruning) = (true, Some(Pruning::Alone));
-                    Findings::default()
-                }
-                Task::BackUp | Task::Look if backups < BACKUPS_MAX => {
-                    (backups, scheduled.is_running) = (backups + 1, true);
-                    std::mem::take(&mut scheduled.findings)
-                }
-                _ => continue,
-            };
-            running += 1;
-            state.job_count += 1;
-            let (system, group) = (self.backups.system.clone(), scheduled.group.clone());
-            let job = Job {
+        due.truncate(
+            BACKUPS_MAX.saturating_sub(working).min(SCHEDULED_JOBS_MAX.saturating_sub(running)),
+        );
+        let begin = |(_, key)| {
+            let scheduled = state.groups.get_mut(&key)?;
+            scheduled.has_news = false;
+            Some(Job {
                 schedule: self.clone(),
-                id: Uuid((self.first_id ^ u128::from(state.job_count)).to_be_bytes()),
-                context: Running { system, group },
-                archive: scheduled.archive.clone() as Arc<dyn Storage>,
-                findings,
-            };
-            jobs.push((task, job));
-        }
-        jobs
+                group: scheduled.group.clone(),
+                archive: scheduled.archive.clone(),
+                findings: scheduled.findings.take()?,
+            })
+        };
+        due.into_iter().filter_map(begin).collect()
     }
 
     /// Records what a group's running job has learned.
@@ -253,36 +191,14 @@ impl BackupSchedule {
     fn finish(
         &self,
         key: GroupKey,
-        task: Task,
         findings: Findings,
-        record: impl FnOnce(&mut Timetable, i64),
+        good: Option<GoodBackup>,
+        failure: Option<Error>,
     ) {
         self.update(key, |scheduled| {
-            if task == Task::Prune {
-                scheduled.pruning = None;
-            } else {
-                scheduled.verified = findings.verified_place();
-                (scheduled.findings, scheduled.is_running) = (findings, false);
-            }
-            record(&mut scheduled.timetable, self.now_ms());
+            scheduled.findings = Some(findings);
+            scheduled.timetable.backed_up(good, failure, self.now_ms());
         });
-    }
-
-    /// Records something for a group, and for the others that use the archive with these `places`.
-    /// They are recognised by their backups, because each may have its own object for the archive.
-    fn update_users(&self, key: GroupKey, places: &[Place], record: &dyn Fn(&mut Timetable)) {
-        for scheduled in self.state.lock().groups.values_mut() {
-            if scheduled.group.key == key || scheduled.is_backed_up_in(places) {
-                record(&mut scheduled.timetable);
-            }
-        }
-    }
-
-    /// Whether such a job of this group is running.
-    fn is_busy(&self, group_id: GroupId, work: Work) -> bool {
-        let state = self.state.lock();
-        let mut own = state.groups.values().filter(|it| it.group.options.group_id == group_id);
-        own.any(|it| if work == Work::Prune { it.pruning.is_some() } else { it.is_running })
     }
 
     fn now_ms(&self) -> i64 {

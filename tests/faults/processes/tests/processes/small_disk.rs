@@ -242,9 +242,8 @@ fn a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator() {
         disk.clear();
         node.close().wait().unwrap();
 
-        // A new catalog knows as little as one that is restored from an old backup.
+        // A new catalog knows as little as one that is rebuilt without a copy.
         let (_, node) = start(2);
-        wait_for_problem(&node, "The catalog has lost that deletion");
         assert_eq!(node.forget_group(UNDELETABLE).wait().unwrap_err().code, Code::Busy);
         node.close().wait().unwrap();
         stopped::forget_group(&node_options(&directory), UNDELETABLE, true).unwrap();

@@ -9,12 +9,13 @@
 mod heal;
 mod operator;
 mod program;
+mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use libraft::catalog::CatalogGroup;
-use libraft::ids::GroupId;
+use libraft::ids::{GroupId, Index, Uuid};
 use libraft::log::{Lsn, Record, RecoveredGroup};
 use libraft::replica::{is_tombstone, undeleted_state};
 use libraft::{Catalog, Code, GroupOptions};
@@ -79,6 +80,10 @@ struct Generation {
     number: Option<u64>,
     /// A call of `delete_group` has succeeded since then.
     is_deleted: bool,
+    /// A formation of the catalog, and an index at which it has the group, or its deletion.
+    known_from: Option<(Uuid, Index)>,
+    /// At a recovery, no survivor was sure to know of it.
+    may_be_forgotten: bool,
 }
 
 struct Deletion {
@@ -130,7 +135,7 @@ impl NodeRun {
         (!is_hidden).then(|| RecoveredGroup { group_id, ..group.clone() })
     }
 
-    /// A catalog that is recovered may lose any eviction. So the `logs` of a node that opens must
+    /// A catalog that is rebuilt may lose any eviction. So the `logs` of a node that opens must
     /// record each deletion that its program has begun, and has not finished.
     pub fn check_undeleted_states<'a>(&self, logs: impl Iterator<Item = &'a RecoveredGroup>) {
         let Some(ledger) = self.ledger() else { return };
@@ -207,7 +212,7 @@ impl World {
         let options = self.groups[0].options_on(node, &self.hub.core().net);
         let (known, timeout) = (&mut self.nodes[node], options.proposal_timeout_ms * MS);
         let stores = IDS.map(|id| (id, known.stores.entry(id).or_default().clone())).into();
-        let behaviour = known.behaviour.clone();
+        let (behaviour, is_lost) = (known.behaviour.clone(), known.is_to_be_emptied());
         let Some(running) = known.in_run(run) else { return };
         if running.groups.get(&CATALOG).is_some_and(|hosted| !hosted.stopping) {
             return;
@@ -221,7 +226,7 @@ impl World {
                 running.catalog = Some(catalog);
                 self.caller.runs(run, CATALOG, RunningGroup { group, shared, timeout });
             }
-            Err(error) if error.code == Code::Closed => {}
+            Err(error) if error.code == Code::Closed || is_lost => {}
             Err(error) if error.code == Code::GroupExists && running.catalog.is_some() => {
                 self.hub.core().after(100 * MS, Event::StartGroup { node, run, group: 0 });
             }

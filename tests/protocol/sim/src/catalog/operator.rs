@@ -95,7 +95,10 @@ impl Desk {
                 books.deletions.entry(call).and_modify(|call| call.last_alias = last_alias);
                 match result {
                     Ok(()) => started.into_iter().for_each(|alias| {
-                        books.generations.entry(alias).and_modify(|it| it.is_deleted = true);
+                        books
+                            .generations
+                            .entry(alias)
+                            .and_modify(|it| (it.is_deleted, it.known_from) = (true, None));
                     }),
                     Err(error) if error.outcome == Outcome::Rejected => {
                         books.deletions.remove(&call);
@@ -122,7 +125,9 @@ impl Desk {
                 .any(|group| alias_of(group) == *alias)
             {
                 true => *is_deleted,
-                false => !books.may_be_deleted(*alias),
+                false => {
+                    !books.may_be_deleted(*alias) && !books.generations[alias].may_be_forgotten
+                }
             };
             let wrong = started.into_iter().find(is_wrong);
             let what = wrong.map(|(alias, _)| format!("group {alias} is misstated in {groups:?}"));
@@ -137,11 +142,16 @@ impl World {
     /// Performs the next action. In a healed world, that is only a repair.
     pub fn operate_catalog(&mut self) {
         self.add_learners();
+        self.note_what_catalog_knows();
+        if !self.are_repairs_paused && !self.recoveries.is_halfway() && self.is_stuck_for_long(0) {
+            self.hub.count("lost majorities");
+            self.recover(&[]);
+        }
         let node = self.any_node();
         let Some(desk) = self.desk(node) else { return };
         desk.list();
         if self.is_healed() {
-            return self.delete_lost_groups(&desk);
+            return self.repair_lost_groups(&desk);
         }
         let family = if self.random.once_in(5) { Family::Action } else { Family::Catalog };
         if let Some(action) = self.swarm.pick(family, &mut self.random) {
@@ -150,7 +160,10 @@ impl World {
     }
 
     fn desk(&self, node: usize) -> Option<Desk> {
-        let running = self.nodes[node].running.as_ref().filter(|_| self.nodes[node].serves())?;
+        let running = self.nodes[node]
+            .running
+            .as_ref()
+            .filter(|_| self.nodes[node].serves() && !self.nodes[node].is_written_off)?;
         let (catalog, ledger) = (running.catalog.clone()?, self.ledger.clone()?);
         Some(Desk { run: running.run.clone(), ledger, catalog })
     }
@@ -164,20 +177,34 @@ impl World {
         self.change(0, &led, "learners added", new.map(add).collect());
     }
 
-    /// Deletes the groups that have lost their majority with emptied nodes.
-    fn delete_lost_groups(&self, desk: &Desk) {
+    /// Deletes the groups that have no replica. Those that have lost their majority are deleted or
+    /// recovered.
+    fn repair_lost_groups(&mut self, desk: &Desk) {
         let listed = desk.ledger.open().listed.clone().unwrap_or_default();
-        for group in listed.iter().filter(|_| !self.lost.is_empty()) {
-            let at = alias_of(group) as usize - 1;
-            if self.led(at).is_none() && self.has_lost_majority(at) {
-                self.hub.count("lost majorities");
+        if self.lost.is_empty() && !listed.iter().any(|it| it.lost) || self.are_repairs_paused {
+            return;
+        }
+        for group in listed {
+            if group.lost {
+                self.hub.count("recovery: lost groups deleted");
                 desk.delete(group.group_id);
+            } else if self.is_stuck_for_long(alias_of(&group) as usize - 1) {
+                self.hub.count("lost majorities");
+                match self.random.once_in(2) {
+                    true => desk.delete(group.group_id),
+                    false => return drop(self.recover(&[])),
+                }
             }
         }
     }
 
     /// Performs an action, whether or not it makes sense now.
     pub fn act_on_catalog(&mut self, action: Fault, node: usize) {
+        // No operator forms a catalog again, so it must have formed on all initial members.
+        let has_formed = |node: &usize| self.nodes[*node].views.contains_key(&CATALOG);
+        if action == Fault::Recover && self.groups[0].initial.iter().all(has_formed) {
+            return self.recover_without_some();
+        }
         let Some(desk) = self.desk(node) else { return };
         let listed = desk.ledger.open().listed.clone().unwrap_or_default();
         let (group, hosted) = (self.random.pick(&listed), self.any_group_on(node));
@@ -265,8 +292,16 @@ impl World {
         spec.machine_version = plan.options.machine_version;
         let Plan { options, shape, priorities, .. } = &plan;
         let (options, shape, priorities) = (options.clone(), shape.clone(), priorities.clone());
-        let generation =
-            Generation { id, options, shape, priorities, number: None, is_deleted: false };
+        let generation = Generation {
+            id,
+            options,
+            shape,
+            priorities,
+            number: None,
+            is_deleted: false,
+            known_from: None,
+            may_be_forgotten: false,
+        };
         let mut books = desk.ledger.open();
         for call in books.deletions.values_mut().filter(|call| call.run.is_over()) {
             call.last_alias.get_or_insert(at);

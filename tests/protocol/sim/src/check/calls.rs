@@ -91,7 +91,11 @@ impl Calls {
         let waited = self.pending.remove(&call).is_some();
         match self.calls.get_mut(&call) {
             Some(known) if waited => {
-                known.history = histories.of(known.place, known.history.group_id);
+                let history = histories.of(known.place, known.history.group_id);
+                // The replica has joined a recovered group, whose indexes are its own.
+                if std::mem::replace(&mut known.history, history) != history {
+                    known.acknowledged = 0;
+                }
                 let effect = self.effects.get(&(known.history, call)).copied();
                 Ok((known, effect))
             }

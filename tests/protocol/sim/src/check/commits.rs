@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use libraft::ids::{Index, RaftId, Term};
-use libraft::log::{HardState, Record};
+use libraft::log::{HardState, Record, RecoveredGroup};
 use libraft::GroupStatus;
 
 use super::configuration::{Configurations, Electorate};
 use super::entries::{electorate_in, Entries, EntryKind};
 use super::histories::History;
 use super::logs::Logs;
+use super::recoveries::Lineages;
 use super::state::{LogState, Position};
 use super::{broken, Verdict};
 use crate::observation::{Place, Violation};
@@ -25,6 +26,7 @@ pub struct Commits {
     groups: BTreeMap<History, Committed>,
     /// The highest commit index that a running group has reported.
     running: BTreeMap<(Place, History), Index>,
+    pub lineages: Lineages,
 }
 
 struct Committed {
@@ -152,25 +154,21 @@ impl Commits {
         &mut self,
         place: Place,
         (parent, history): (History, History),
-        records: &[Record],
-        logs: &Logs,
+        held: &RecoveredGroup,
     ) -> Result<Index, Violation> {
-        let electorate = records.iter().find_map(|record| match record {
-            Record::Membership { membership, .. } => electorate_in(membership),
-            _ => None,
-        });
-        let alone = electorate.filter(|electorate| electorate.is_quorum(|voter| voter == place));
-        let (Some(alone), Some(log)) = (alone, logs.current(place, parent)) else {
+        let (electorate, log) = (electorate_in(&held.membership), LogState::of(held));
+        let Some(alone) = electorate.filter(|it| it.is_quorum(|voter| voter == place)) else {
             let what = format!("{place:?} is not the only voter of group {history}");
             return Err(Violation { rule: "recovery", what });
         };
+        self.lineages.branch(parent, history);
         let is_held = |index: &Index| self.position(parent, *index).is_some_and(|at| log.holds(at));
         let kept = (0..=log.last).rev().find(is_held).unwrap_or(0);
         self.branch(parent, history, kept);
         let group = self.groups.entry(history).or_default();
         group.terms.extend((kept + 1..=log.last).filter_map(|index| log.term_at(index)));
         group.by_term.insert(log.hard_state.term, log.last);
-        group.configurations.push(log.last, Rc::new(alone));
+        group.configurations.push(held.membership_index, Rc::new(alone));
         Ok(kept)
     }
 
@@ -322,6 +320,7 @@ impl Commits {
         if index <= group.last() {
             return Ok(());
         }
+        self.lineages.commits(place, history)?;
         let before = group.last();
         for index in before + 1..=index {
             let Some(term) = log.term_at(index) else {

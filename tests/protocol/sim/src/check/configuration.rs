@@ -36,6 +36,13 @@ impl Electorate {
         })
     }
 
+    /// Whether these members are a majority of each half.
+    pub fn has_quorum_among(&self, members: &[(RaftId, Place)]) -> bool {
+        self.halves.iter().filter(|half| !half.is_empty()).all(|half| {
+            half.iter().filter(|voter| members.contains(voter)).count() * 2 > half.len()
+        })
+    }
+
     pub fn has_voter(&self, place: Place) -> bool {
         self.halves.iter().flatten().any(|(_, voter)| *voter == place)
     }

@@ -56,6 +56,10 @@ impl Entries {
         self.get(at).is_some_and(|known| matches!(known.kind, EntryKind::Payload(_)))
     }
 
+    pub fn is_configuration(&self, at: Position) -> bool {
+        self.get(at).is_some_and(|known| matches!(known.kind, EntryKind::Configuration(_)))
+    }
+
     /// Records an entry whose predecessor has `previous_term`. `loose_at` names its place if the
     /// entry's term is not durable there.
     pub fn note(

@@ -37,6 +37,7 @@ impl Checks {
         if let Some(meta) = self.evicted.remove(&(place, group_id)) {
             self.histories.forget(place, group_id, &meta);
         }
+        self.foreign_states.remove(&(place, group_id));
         if !self.logs.is_durable(place, group_id) {
             return Ok(());
         }
@@ -44,7 +45,7 @@ impl Checks {
     }
 
     fn require_removed(&self, place: Place, group_id: GroupId, may_be_deleted: bool) -> Verdict {
-        let electorate = self.commits.electorate(self.histories.of(place, group_id));
+        let electorate = self.commits.electorate(self.histories.newest(group_id));
         if may_be_deleted || !electorate.is_some_and(|electorate| electorate.has_voter(place)) {
             return Ok(());
         }

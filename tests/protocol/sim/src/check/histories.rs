@@ -9,6 +9,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use libraft::ids::{GroupId, Index, RaftId, Uuid};
+use libraft::log::RecoveredGroup;
 use libraft::replica::HeldGroup;
 use libraft::{GroupStatus, Role};
 
@@ -44,6 +45,11 @@ pub struct Histories {
     beginnings: Vec<(History, Position, Option<Electorate>)>,
     /// The operator wants these groups to form anew: from a backup of a history, or empty.
     restores: BTreeMap<GroupId, Option<(History, Index)>>,
+    /// The replicas that have stepped aside: the history of their log, and the formation that they
+    /// wait for. A crash may bring that log back after they have joined.
+    aside: BTreeMap<(Place, GroupId), (Option<History>, Uuid)>,
+    /// Those of them that have not joined.
+    waiting: BTreeSet<(Place, GroupId)>,
     /// Members whose votes and entries were deleted.
     forgotten: BTreeSet<(History, RaftId)>,
     /// Directories whose node knows that they were rolled back and lack votes and entries.
@@ -67,6 +73,15 @@ impl Histories {
     /// A replica without a history has no entries, so any history can be returned.
     pub fn of(&self, place: Place, group_id: GroupId) -> History {
         self.find(place, group_id).unwrap_or(History { group_id, number: 0 })
+    }
+
+    /// The last history that a group has begun.
+    pub fn newest(&self, group_id: GroupId) -> History {
+        History { group_id, number: self.counts.get(&group_id).map_or(0, |count| count - 1) }
+    }
+
+    pub fn all_of(&self, place: Place) -> impl Iterator<Item = History> + '_ {
+        self.of_replicas.range((place, 0)..=(place, GroupId::MAX)).map(|(_, history)| *history)
     }
 
     fn add(&mut self, group_id: GroupId) -> History {
@@ -104,9 +119,17 @@ impl Histories {
     /// Called when a replica records its identity. This is where an initial member first
     /// names its formation.
     pub fn named(&mut self, place: Place, group_id: GroupId, meta: &Bytes) {
-        let Some(formation) = identity_in(meta).map(|held| held.formation) else { return };
+        let Some(HeldGroup { formation, successor, .. }) = identity_in(meta) else { return };
         let key = (place, group_id);
-        if formation.is_nil() {
+        self.waiting.remove(&key);
+        if let Some(successor) = successor {
+            // The source of a recovery belongs to the successor at once.
+            let Some((former, awaited)) = self.aside.get_mut(&key) else { return };
+            *awaited = successor;
+            self.waiting.insert(key);
+            self.of_replicas.remove(&key);
+            self.of_replicas.extend(former.map(|former| (key, former)));
+        } else if formation.is_nil() {
             self.of_replicas.remove(&key);
         } else if let Some(history) = self.of_formations.get(&(group_id, formation)) {
             self.of_replicas.insert(key, *history);
@@ -122,11 +145,32 @@ impl Histories {
         held.iter().for_each(|held| self.named(place, held.group.group_id, &held.group.meta));
     }
 
-    /// Called when the operator recovers a replica. Returns its new history.
-    pub fn branch(&mut self, place: Place, group_id: GroupId) -> History {
-        let history = self.add(group_id);
-        self.of_replicas.insert((place, group_id), history);
+    /// Called when a plan makes a replica the source of a group. Returns its new history.
+    pub fn branch(&mut self, place: Place, group_id: GroupId, meta: &Bytes) -> History {
+        let (history, key) = (self.add(group_id), (place, group_id));
+        self.of_replicas.insert(key, history);
+        self.aside.remove(&key);
+        self.waiting.remove(&key);
+        let formation = identity_in(meta).map(|held| held.successor.unwrap_or(held.formation));
+        self.of_formations.extend(formation.map(|formation| ((group_id, formation), history)));
         history
+    }
+
+    /// Called when a plan takes a replica, whose identity was `meta`, out of its formation.
+    pub fn leave(&mut self, place: Place, history: History, meta: &Bytes) {
+        let former = self.find(place, history.group_id);
+        let held = identity_in(meta).filter(|held| held.raft_id != RaftId::NONE);
+        self.forgotten.extend(former.zip(held.map(|held| held.raft_id)));
+        self.aside.insert((place, history.group_id), (former, Uuid::NIL));
+    }
+
+    /// Called when a replica resets its log. Returns whether it had stepped aside.
+    pub fn join_successor(&mut self, place: Place, group_id: GroupId) -> bool {
+        let key = (place, group_id);
+        let successor = self.aside.get(&key).filter(|_| self.waiting.remove(&key));
+        let history = successor.and_then(|(_, it)| self.of_formations.get(&(group_id, *it)));
+        self.of_replicas.extend(history.map(|history| (key, *history)));
+        history.is_some()
     }
 
     /// `backup` is the formation and the index that the new group begins with.
@@ -140,6 +184,7 @@ impl Histories {
     /// Called when the operator deletes the log of a replica whose identity was `meta`.
     pub fn forget(&mut self, place: Place, group_id: GroupId, meta: &Bytes) {
         let history = self.of_replicas.remove(&(place, group_id));
+        self.waiting.remove(&(place, group_id));
         self.forgotten.extend(history.zip(identity_in(meta).map(|held| held.raft_id)));
     }
 
@@ -171,6 +216,12 @@ impl Histories {
     }
 }
 
-fn identity_in(meta: &Bytes) -> Option<HeldGroup> {
+/// Whether a crash has interrupted a replica that replaced its log by that of the successor. What
+/// is left counts for neither formation.
+pub fn is_between_logs(group: &RecoveredGroup) -> bool {
+    HeldGroup::of(group).is_ok_and(|held| held.successor.is_some() && !held.has_log())
+}
+
+pub fn identity_in(meta: &Bytes) -> Option<HeldGroup> {
     HeldGroup::of(&log_with_only(meta)).ok()
 }

@@ -37,6 +37,8 @@ struct GroupLog {
     /// The states that were durable when the place was lost, or the operator changed the log. Votes
     /// and acknowledgements that relied on them still count.
     remembered: Vec<LogState>,
+    /// `durable` is of the formation that the replica has left in a recovery.
+    is_replaced: bool,
 }
 
 impl Logs {
@@ -50,7 +52,8 @@ impl Logs {
     }
 
     pub fn durable_hard_state(&self, place: Place, history: History) -> HardState {
-        self.log(place, history).map_or(HardState::default(), |log| log.durable.hard_state)
+        let log = self.log(place, history).filter(|log| !log.is_replaced);
+        log.map_or(HardState::default(), |log| log.durable.hard_state)
     }
 
     /// Whether an entry is durable at a place, or was durable before the place was lost.
@@ -102,6 +105,13 @@ impl Logs {
         journal.tail.push_back((lsn, group_id, Change::Deleted));
     }
 
+    /// Called before a replica replaces its log by a snapshot of another history.
+    pub fn replaced(&mut self, place: Place, group_id: GroupId) {
+        let log = self.journals.entry(place).or_default().groups.entry(group_id).or_default();
+        log.remembered.push(log.durable.clone());
+        (log.current.hard_state, log.is_replaced) = (HardState::default(), true);
+    }
+
     /// Whether a place would find any of a group's log after a crash.
     pub fn is_durable(&self, place: Place, group_id: GroupId) -> bool {
         let log = self.journals.get(&place).and_then(|journal| journal.groups.get(&group_id));
@@ -121,6 +131,7 @@ impl Logs {
         for (_, group_id, change) in journal.tail.drain(..count) {
             if let Some(log) = journal.groups.get_mut(&group_id) {
                 log.durable.fold(&change);
+                log.is_replaced &= !matches!(change, Change::Reset { .. });
             }
             if let Some(hard_state) = change.hard_state() {
                 promised(group_id, hard_state);
@@ -167,7 +178,9 @@ impl Logs {
         for (group_id, state) in found {
             let remembered = before.remove(&group_id).unwrap_or_default().remembered;
             let (current, durable) = (state.clone(), state);
-            journal.groups.insert(group_id, GroupLog { current, durable, remembered });
+            journal
+                .groups
+                .insert(group_id, GroupLog { current, durable, remembered, is_replaced: false });
         }
         for (group_id, GroupLog { remembered, .. }) in before {
             journal.groups.insert(group_id, GroupLog { remembered, ..GroupLog::default() });

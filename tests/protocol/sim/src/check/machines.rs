@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use libraft::ids::{Index, Term};
+use libraft::ids::{GroupId, Index, Term};
 use libraft::machine::AppliedEntry;
 
 use super::commits::Commits;
@@ -88,6 +88,11 @@ impl Machines {
 
     pub fn all_ended(&mut self, place: Place) {
         self.running.retain(|(of, _), _| *of != place);
+    }
+
+    /// The state machine of a group is gone, or its state is about to be replaced.
+    pub fn ended(&mut self, place: Place, group_id: GroupId) {
+        self.running.retain(|(of, history), _| (*of, history.group_id) != (place, group_id));
     }
 
     /// Starts a history with the state that `parent` had at `kept`.

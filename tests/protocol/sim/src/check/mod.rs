@@ -27,6 +27,7 @@ mod machines;
 mod order;
 mod pauses;
 mod reads;
+mod recoveries;
 mod state;
 mod store;
 #[cfg(test)]
@@ -71,6 +72,8 @@ pub struct Checks {
     forced: BTreeSet<(GroupId, NodeId)>,
     /// The meta of each log that a catalog has deleted, until the state is deleted too.
     evicted: BTreeMap<(Place, GroupId), Bytes>,
+    /// The history of each state that has outlived its log in a recovery, until it is replaced.
+    foreign_states: BTreeMap<(Place, GroupId), History>,
 }
 
 impl Checks {
@@ -84,6 +87,9 @@ impl Checks {
         self.logs.opened(place, held, &self.histories)?;
         for held in held {
             let Some(history) = self.histories.find(place, held.group.group_id) else { continue };
+            if histories::is_between_logs(&held.group) {
+                continue;
+            }
             self.elections.promised(place, history, held.group.hard_state);
             self.commits.prove(place, history, held.group.hard_state.commit, &self.logs)?;
         }
@@ -107,6 +113,7 @@ impl Checks {
     }
 
     fn appended(&mut self, place: Place, group_id: GroupId, lsn: Lsn, record: &Record) -> Verdict {
+        self.on_reset(place, group_id, record);
         match record {
             Record::Meta(meta) => self.histories.named(place, group_id, meta),
             // The founders of a catalog's group know its formation before they begin their logs.
@@ -188,21 +195,6 @@ impl Checks {
         });
     }
 
-    /// Starts a history that has exactly the entries in the log of this place.
-    fn recovered(&mut self, place: Place, records: &[Record], held: &Held) -> Verdict {
-        let group_id = held.group.group_id;
-        let parent = self.histories.of(place, group_id);
-        let history = self.histories.branch(place, group_id);
-        self.histories.named(place, group_id, &held.group.meta);
-        let kept = self.commits.recovered(place, (parent, history), records, &self.logs)?;
-        let last = self.logs.current(place, parent).map_or(0, |log| log.last);
-        self.logs.branch(parent, history, last);
-        self.logs.rewritten(place, group_id, Some(held));
-        self.branch(parent, history, kept);
-        self.machines.begins_with_state(place, history);
-        Ok(())
-    }
-
     fn branch(&mut self, parent: History, history: History, kept: Index) {
         self.machines.branch(parent, history, kept);
         self.calls.branch(parent, history, kept);
@@ -215,6 +207,7 @@ impl Checks {
         }
         self.logs.rewritten(place, group_id, held);
         self.transfers.forget(place, group_id);
+        self.foreign_states.remove(&(place, group_id));
     }
 
     fn require_linearizable(&self) -> Verdict {
@@ -228,7 +221,10 @@ impl Checks {
         match *observation {
             Observation::MachineOpened { place, group_id, applied, .. } => {
                 self.ended(place, group_id);
-                self.machines.opened(place, self.histories.of(place, group_id), applied)
+                self.machines.ended(place, group_id);
+                let foreign = self.foreign_states.get(&(place, group_id)).copied();
+                let history = foreign.unwrap_or(self.histories.of(place, group_id));
+                self.machines.opened(place, history, applied)
             }
             Observation::Applied { place, group_id, entry, result, hash } => {
                 let history = self.histories.of(place, group_id);
@@ -250,6 +246,7 @@ impl Checks {
             Observation::Restored { place, group_id, applied, hash, ref content } => {
                 let history = self.histories.of(place, group_id);
                 let known = (&self.logs, &self.commits);
+                self.foreign_states.remove(&(place, group_id));
                 self.machines.restored(place, history, (applied, hash), known)?;
                 self.machines.was_saved(place, history, applied, content)
             }
@@ -313,9 +310,10 @@ impl Judge for Checks {
                 self.histories.mark_lifted(*place);
                 Ok(())
             }
-            Observation::Recovered { place, records, held } => {
-                self.recovered(*place, records, held)
-            }
+            Observation::Planned { .. }
+            | Observation::Recovered { .. }
+            | Observation::SteppedAside { .. }
+            | Observation::Returns { .. } => self.of_recovery(observation),
             Observation::Forgot { place, group_id, held } => {
                 self.forgot(*place, *group_id, held.as_ref());
                 Ok(())

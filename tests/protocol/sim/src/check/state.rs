@@ -183,6 +183,14 @@ impl LogState {
         self.runs.get(runs.checked_sub(1)?).map(|run| run.term)
     }
 
+    pub fn position(&self, index: Index) -> Option<Position> {
+        Some(Position { index, term: self.term_at(index)? })
+    }
+
+    pub fn has_entries_of(&self, other: &LogState) -> bool {
+        (self.compacted, self.last, &self.runs) == (other.compacted, other.last, &other.runs)
+    }
+
     /// Whether the log holds a committed entry, or a snapshot that covers it.
     pub fn holds(&self, at: Position) -> bool {
         at.index < self.compacted.index || self.term_at(at.index) == Some(at.term)

@@ -113,6 +113,10 @@ impl NodeRun {
             self.observe_message(&envelope);
             let mut core = self.hub.core();
             let Ok(to) = core.end(connection, ACCEPTOR).map(|end| end.node) else { break };
+            if [(self.node, to), (to, self.node)].iter().any(|it| core.net.shunned.contains(it)) {
+                let what = format!("{} talks to node {}, and one is lost", self.place, to + 1);
+                core.violation.get_or_insert(Violation { rule: "recovery", what });
+            }
             if core.net.late_commits.get(&to).is_some_and(|end| core.now < *end) {
                 withhold_commit(&mut envelope);
             }

@@ -6,7 +6,7 @@ mod connection;
 mod frames;
 mod sockets;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use libraft::ids::NodeId;
@@ -90,6 +90,8 @@ pub struct Net {
     positions: BTreeMap<(usize, usize), (RunId, Lsn)>,
     /// A node with an older image of its directory reaches only these runs of other nodes.
     pub witnesses: BTreeMap<usize, Vec<RunId>>,
+    /// The first node has applied a plan that names the directory of the second as lost.
+    pub shunned: BTreeSet<(usize, usize)>,
     /// Until when messages to a node omit the commit index.
     pub late_commits: BTreeMap<usize, Time>,
     next: u64,
@@ -107,6 +109,7 @@ impl Net {
             transfer_breaks: Vec::new(),
             positions: BTreeMap::new(),
             witnesses: BTreeMap::new(),
+            shunned: BTreeSet::new(),
             late_commits: BTreeMap::new(),
             next: 1,
         }

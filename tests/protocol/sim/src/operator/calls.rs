@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use libraft::control::{Answer, GroupCommand, Request};
 use libraft::error::Code;
+use libraft::ProblemKind;
 use libraft::{Change, Completion, Group, Member, MemberRole, Role};
 
 use super::ReplicaStatus;
@@ -223,10 +224,9 @@ impl World {
         let archive = Arc::new(CalledStore { store: self.archive.clone(), run: asked.run.clone() });
         let (notes, run) = (self.groups[group].notes.clone(), asked.run.clone());
         let make = |group: &Group, finish: Finish| {
-            let handle = group.clone();
             let done = move |result: libraft::Result<libraft::backup::Backup>| {
-                if let (Ok(backup), Ok(status), false) = (&result, handle.status(), run.is_over()) {
-                    notes.open().backups.push((status.formation, backup.index));
+                if let (Ok(backup), false) = (&result, run.is_over()) {
+                    notes.open().backups.push(backup.clone());
                 }
                 finish(
                     result.map(|made| Completion { index: made.index, ..Completion::default() }),
@@ -235,6 +235,25 @@ impl World {
             group.backup(archive).on_complete(done)
         };
         self.caller.other(&asked.run, asked.status.group_id, self.counted("backups", None), make);
+    }
+
+    /// Runs `raftctl restore` or `start-empty` on a node that asks for it. That may also be an
+    /// emptied node of a group that exists, or one that is about to hear of an earlier answer.
+    pub(super) fn choose_beginning(&mut self, group: usize) {
+        let (plan, node) = (&self.groups[group], self.random.below(self.nodes.len() as u64));
+        let (group_id, Some(backup)) = (plan.options.group_id, plan.beginning.clone()) else {
+            return;
+        };
+        let Some(asked) = self.ask(node as usize, group_id) else { return };
+        let problem = asked.status.warning.as_ref().and_then(|it| it.problem.as_ref());
+        let is_asked_for = problem.is_some_and(|it| it.kind == ProblemKind::AwaitsRestore);
+        let running = self.nodes[asked.run.node].running.as_ref();
+        if let Some(running) = running.filter(|_| is_asked_for) {
+            let answer = running.node.answer(Request::Begin { group_id, backup });
+            let answer = answer.map(|answer| answer.map(|_| Completion::default()));
+            let make = |_: &Group, finish| self.caller.submit(answer, finish);
+            self.caller.other(&asked.run, group_id, self.counted("beginnings chosen", None), make);
+        }
     }
 
     pub(super) fn has_backup(&self, group: usize) -> bool {

@@ -9,10 +9,11 @@ use libraft::disk::MemoryDisk;
 use libraft::error::{Code, Error, Result};
 use libraft::ids::{GroupId, Uuid};
 use libraft::log::{CheckpointPlace, Log, LogOptions, RecoveredGroup};
-use libraft::replica::{recover_alone, tombstone, HeldGroup};
+use libraft::replica::{tombstone, HeldGroup};
 
 use crate::disk::Folder;
 use crate::event::{Event, FaultEnd, RunId, MS, SECOND};
+use crate::hub::NodeRun;
 use crate::machine::Store;
 use crate::observation::{Held, Observation, Violation};
 use crate::storages::LostState;
@@ -46,13 +47,18 @@ impl World {
         self.hub.count("wiped");
         self.hub.note(|| format!("node {} is wiped", node + 1));
         self.lose(node);
+        let was_written_off = self.nodes[node].is_written_off;
         self.give_new_directory(node);
+        if was_written_off {
+            self.release(node);
+        }
     }
 
     fn give_new_directory(&mut self, node: usize) {
         self.leave_groups(node);
         self.directories += 1;
         self.hub.core().net.witnesses.remove(&node);
+        self.hub.core().net.shunned.retain(|(one, other)| *one != node && *other != node);
         let known = &mut self.nodes[node];
         // Later incarnations of a node sort after earlier ones, as real ones do.
         known.incarnation.0[1..4].copy_from_slice(&self.directories.to_be_bytes()[1..]);
@@ -61,12 +67,13 @@ impl World {
         known.views.clear();
         (known.image, known.image_of, known.lost_state) = (None, None, None);
         (known.damaged, known.set_back, known.disk_fails) = (false, false, false);
+        known.is_written_off = false;
     }
 
     /// Called before a node loses its data. If no other initial member holds a group, nothing could
     /// prevent them from forming it again. The manual says to start such a node without
     /// `initial_members`.
-    fn leave_groups(&mut self, node: usize) {
+    pub(super) fn leave_groups(&mut self, node: usize) {
         for group in 0..self.groups.len() {
             let plan = &self.groups[group];
             let own = self.nodes[node].views.get(&plan.options.group_id).map(|view| view.formation);
@@ -97,7 +104,7 @@ impl World {
         let [plan] = &self.groups[..] else { return };
         let (group_id, initial) = (plan.options.group_id, plan.initial.clone());
         let has_grown = self.voters(0).iter().any(|voter| !initial.contains(voter));
-        if !has_grown || plan.may_form || plan.restore_index.is_some() {
+        if !has_grown || plan.may_form || plan.beginning.is_some() {
             return;
         }
         self.hub.count("redeployments with an old list");
@@ -114,7 +121,7 @@ impl World {
     pub(super) fn start_without_volume(&mut self, node: usize) {
         let known = &self.nodes[node];
         if known.detached_volume.is_some()
-            || known.set_back
+            || known.is_to_be_emptied()
             || known.damaged
             || known.running.is_none()
         {
@@ -216,34 +223,6 @@ impl World {
         self.hub.core().after(after, Event::FaultEnd(FaultEnd::Backup { node }));
     }
 
-    /// Does what `raftctl recover` does, whether or not the majority is lost. Returns whether the
-    /// node accepts it.
-    pub(super) fn recover(&mut self, group: usize, node: usize) -> bool {
-        let (group_id, place) = (self.groups[group].options.group_id, self.nodes[node].place());
-        let (mut records, nonce) = (Vec::new(), self.now());
-        let held = self.edit_log(node, group_id, |log, held| {
-            records = recover_alone(held, &*log.reader(held.log_id), place.node_id, nonce)?;
-            for record in &records {
-                log.append(held.log_id, record.clone(), true);
-            }
-            Ok(())
-        });
-        let Some(Some(held)) = held else { return false };
-        let Ok(HeldGroup { formation, raft_id, .. }) = HeldGroup::of(&held.group) else {
-            return false;
-        };
-        self.hub.count("groups recovered");
-        let mut view = View::new(formation, raft_id);
-        (view.commit, view.voters[0]) = (held.group.last_index, vec![(raft_id, place)]);
-        let known = &mut self.nodes[node];
-        known.views.insert(group_id, view);
-        known.has_voted_alone = true;
-        self.groups[group].formations.push(formation);
-        self.groups[group].recovered.push(formation);
-        self.hub.observe(move |see| see(&Observation::Recovered { place, records, held }));
-        true
-    }
-
     /// Does what `raftctl forget-group --force` does, and moves the state of an on-disk
     /// state machine away.
     pub(super) fn forget(&mut self, group: usize, node: usize) {
@@ -256,7 +235,7 @@ impl World {
         });
         let (Some(held), Some(was)) = (left, was) else { return };
         self.hub.count("groups forgotten");
-        let formations = was.former_formations.into_iter().chain([was.formation]);
+        let formations = was.predecessors.into_iter().chain([was.formation]);
         self.forgotten.extend(formations.map(|formation| (formation, was.raft_id)));
         let plan = &mut self.groups[group];
         plan.has_lost_founder |= plan.initial.contains(&node);
@@ -277,7 +256,7 @@ impl World {
         edit: impl FnOnce(&mut Log, &RecoveredGroup) -> Result<()>,
     ) -> Option<Option<Held>> {
         // The checks know the contents of a log only if they have observed it running.
-        self.nodes[node].running.as_ref().filter(|_| !self.nodes[node].set_back)?;
+        self.nodes[node].running.as_ref().filter(|_| !self.nodes[node].is_to_be_emptied())?;
         self.halt(node);
         let place = self.nodes[node].place();
         let of_group = |held: &Held| held.group.group_id == group_id;
@@ -302,18 +281,46 @@ impl World {
         edited().inspect_err(note).ok()
     }
 
-    fn open_log(&self, node: usize) -> Result<(Log, Vec<Held>)> {
-        let known = &self.nodes[node];
-        let folder = Folder::new(&self.hub, &known.disk, "log")
-            .map_err(|error| Error::from_io("open", "log", &error))?;
-        let options = LogOptions {
-            segment_bytes: known.options.segment_bytes,
-            segments_max: known.options.segments_max as usize,
-            free_bytes_min: known.options.free_bytes_min,
+    /// The logs of a stopped node, as the checks know them.
+    pub(super) fn logs_of(&self, node: usize) -> Result<Vec<Held>> {
+        let ((log, held), run) = (self.open_log(node)?, self.run_of_stopped(node));
+        log.close()?;
+        let aliased = |held: Held| Some(Held { group: run.aliased(&held.group)?, ..held });
+        let mut held: Vec<Held> = held.into_iter().filter_map(aliased).collect();
+        held.sort_by_key(|held| held.group.group_id);
+        Ok(held)
+    }
+
+    /// Also shows them to the checks.
+    pub(super) fn observe_logs(&self, node: usize) -> Result<Vec<Held>> {
+        let (place, logs) = (self.nodes[node].place(), self.logs_of(node)?);
+        let held = logs.clone();
+        self.hub.observe(move |see| see(&Observation::Opened { place, held }));
+        Ok(logs)
+    }
+
+    pub(super) fn run_of_stopped(&self, node: usize) -> NodeRun {
+        NodeRun { hub: self.hub.clone(), node, id: 0, place: self.nodes[node].place() }
+    }
+
+    pub fn folder(&self, node: usize, root: &str) -> Result<Folder> {
+        Folder::new(&self.hub, &self.nodes[node].disk, root)
+            .map_err(|error| Error::from_io("create", root, &error))
+    }
+
+    pub(super) fn log_options(&self, node: usize) -> LogOptions {
+        let options = &self.nodes[node].options;
+        LogOptions {
+            segment_bytes: options.segment_bytes,
+            segments_max: options.segments_max as usize,
+            free_bytes_min: options.free_bytes_min,
             salt_seed: self.hub.core().random.next(),
             checkpoint: CheckpointPlace::Files,
-        };
-        let (log, groups) = Log::open(Arc::new(folder), options)?;
+        }
+    }
+
+    fn open_log(&self, node: usize) -> Result<(Log, Vec<Held>)> {
+        let (log, groups) = Log::open(Arc::new(self.folder(node, "log")?), self.log_options(node))?;
         // The node keeps its own records under the id 0.
         let held = groups.iter().filter(|group| group.group_id != 0).map(|group| {
             Held::read(group, |low, high| log.reader(group.log_id).read(low, high, u64::MAX))

@@ -40,18 +40,19 @@ impl World {
         }
     }
 
-    /// Empties the nodes, and starts them with `restore_from`, which stays configured. A group
-    /// without a backup begins empty. Once in `overlooks_once_in` times the operator overlooks a
-    /// node, which keeps running the old groups.
+    /// Empties the nodes, and starts them with `backup_to`, which stays configured. A group without
+    /// a backup that the operator knows of begins empty. Once in `overlooks_once_in` times the
+    /// operator overlooks a node, which keeps running the old groups.
     pub(super) fn restore(&mut self, overlooks_once_in: u64) {
         self.hub.count("clusters restored");
+        self.abandon_recovery();
         let now = self.now();
         for plan in self.groups.iter_mut().filter(|plan| plan.created_at <= now) {
             let backups = plan.notes.open().backups.clone();
-            // Of several backups with one index, the archive returns the last one.
-            let index = self.random.pick(&backups).map(|(_, index)| *index);
-            let backup = backups.into_iter().rfind(|(_, at)| Some(*at) == index);
-            (plan.restore_index, plan.may_form, plan.stuck_since) = (index, true, None);
+            let backup = self.random.pick(&backups);
+            plan.beginning = Some(backup.as_ref().map(|it| it.name.clone()));
+            let backup = backup.map(|it| (it.formation, it.index));
+            (plan.may_form, plan.stuck_since) = (true, None);
             plan.forms_by_mistake = false;
             let group_id = plan.options.group_id;
             self.hub.observe(move |see| see(&Observation::FormsAnew { group_id, backup }));

@@ -15,6 +15,7 @@ const PATIENCE: Time = 4 * SECOND;
 impl World {
     /// Takes the next step towards one group that has all its members.
     pub(super) fn repair(&mut self, group: usize) {
+        self.choose_beginning(group);
         self.skip_poison(group);
         self.set_address(group);
         if let Some(node) = self.in_other_formation(group) {
@@ -26,19 +27,22 @@ impl World {
         if let Some(node) = self.half_formed(group) {
             self.forget(group, node);
         }
-        let (led, now) = (self.led(group), self.now());
-        let has_lost_state = self.has_lost_state(group);
-        let lacks_quorum = || self.has_lost_majority(group) || self.awaits_failed_machine(group);
-        let is_stuck = has_lost_state || led.is_none() && lacks_quorum();
-        let since = &mut self.groups[group].stuck_since;
-        *since = is_stuck.then(|| since.unwrap_or(now));
-        if since.take_if(|since| now >= *since + PATIENCE).is_some() {
-            if has_lost_state || !self.recover_longest_log(group) {
+        if self.is_stuck_for_long(group) {
+            if !self.recover_group(group, self.has_lost_state(group)) {
                 self.restore(0);
             }
-        } else if let Some(led) = led.filter(|_| !self.is_changing(group)) {
+        } else if let Some(led) = self.led(group).filter(|_| !self.is_changing(group)) {
             self.complete_members(group, &led);
         }
+    }
+
+    /// Whether the operator's patience with a group that cannot make progress has just run out.
+    pub fn is_stuck_for_long(&mut self, group: usize) -> bool {
+        let lacks_quorum = || self.has_lost_majority(group) || self.awaits_failed_machine(group);
+        let is_stuck = self.has_lost_state(group) || self.led(group).is_none() && lacks_quorum();
+        let (now, since) = (self.now(), &mut self.groups[group].stuck_since);
+        *since = is_stuck.then(|| since.unwrap_or(now));
+        since.take_if(|since| now >= *since + PATIENCE).is_some()
     }
 
     /// A group that was started with a list of one node grows once that node runs without the list.
@@ -76,14 +80,22 @@ impl World {
         })
     }
 
-    /// Returns `false` if no node accepts the recovery.
-    fn recover_longest_log(&mut self, group: usize) -> bool {
-        let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
-        let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
-        let mut left: Vec<_> = holders.map(|(node, view)| (view.commit, node.index)).collect();
-        left.sort_unstable();
+    /// Returns `false` if the group needs a backup.
+    fn recover_group(&mut self, group: usize, has_lost_state: bool) -> bool {
+        let group_id = self.groups[group].options.group_id;
+        let (aside, mut members): (Vec<_>, Vec<_>) =
+            self.holders(group_id).partition(|(_, view)| view.raft_id == RaftId::NONE);
+        members.sort_by_key(|(_, view)| view.commit);
+        // A plan cannot see what ails the members. The operator gives up those that are of no use.
+        match has_lost_state {
+            true if aside.is_empty() || members.is_empty() => return false,
+            true => self.hub.count("recovery: sources without a state"),
+            false if self.has_lost_majority(group) => members.clear(),
+            false => drop(members.pop()),
+        }
+        let lost: Vec<usize> = members.iter().map(|(node, _)| node.index).collect();
         self.hub.count("lost majorities");
-        left.into_iter().rev().any(|(_, node)| self.recover(group, node))
+        self.recover(&lost).is_some_and(|continuing| continuing.contains(&group_id))
     }
 
     pub fn is_changing(&self, group: usize) -> bool {

@@ -147,7 +147,6 @@ pub const TABLE: &[Row] = &[
     row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state"), worlds(40)]),
     row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader"), worlds(200)]),
     row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id"), worlds(200)]),
-    row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node"), worlds(570)]),
     row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it"), worlds(1000)]),
     row(Bug::StartFromASnapshotWithASkippedEntry, &[core("replica::tests::skipping", "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored")]),
     row(Bug::SucceedBeforeTheVotersKnow, &[core("replica::tests::removal", "the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded")]),
@@ -290,6 +289,13 @@ pub const TABLE: &[Row] = &[
         &[core(
             "runtime::event_loop::tests::restore_from",
             "a_power_cut_while_a_new_group_begins_with_a_backup_costs_nothing",
+        )],
+    ),
+    row(
+        Bug::FormBesideBackups,
+        &[core(
+            "runtime::event_loop::tests::restore_from",
+            "a_new_group_does_not_form_empty_beside_its_backups",
         )],
     ),
     row(Bug::AcknowledgeBeforeTheBarrier, &[REPLICA, worlds(40)]),
@@ -438,10 +444,10 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(
-        Bug::StopForAMistakenRecovery,
+        Bug::LeadBeforeAllHaveSteppedAside,
         &[core(
             "replica::tests::recovery",
-            "a_node_that_was_recovered_by_mistake_stops_no_other_member",
+            "a_plan_that_is_applied_halfway_never_makes_two_groups_that_serve",
         )],
     ),
     row(

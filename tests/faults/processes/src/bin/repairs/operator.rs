@@ -1,5 +1,6 @@
 //! The operator uses `raftctl`, the alerts and the logs, and records its observations and actions.
 
+use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -22,7 +23,8 @@ pub struct Operator {
 
 impl Operator {
     pub fn new(raftctl: &Path, folder: &Path) -> Operator {
-        let (raftctl, folder) = (raftctl.to_path_buf(), folder.to_path_buf());
+        let raftctl = std::path::absolute(raftctl).expect("the path is valid");
+        let folder = folder.to_path_buf();
         Operator { raftctl, folder, alerts: Vec::new(), seen: Vec::new(), done: Vec::new() }
     }
 
@@ -85,6 +87,16 @@ impl Operator {
         said.unwrap_or_else(|said| panic!("raftctl {command}, on node {node}: {said}"))
     }
 
+    /// Runs a command, and redirects its output to a file. Returns the name of that.
+    pub fn saves(&mut self, node: usize, command: &str, name: impl Display) -> String {
+        self.note_command(command);
+        let output = self.command(node, command).output().expect("raftctl runs");
+        assert!(output.status.success(), "raftctl {command}, on node {node}: {output:?}");
+        let name = format!("{name}.txt");
+        std::fs::write(self.folder.join(&name), output.stdout).expect("the file is written");
+        name
+    }
+
     /// Runs a command that needs a leader. On a busy host an election can interrupt it, so it is
     /// retried until it succeeds, or until `is_done` finds that it took effect.
     pub fn types_until(
@@ -111,11 +123,8 @@ impl Operator {
 
     /// Runs `raftctl` on a node. Returns its output, as an error unless the exit code is 0.
     pub fn run(&self, node: usize, command: &str, answers: &str) -> Result<String, String> {
-        let mut raftctl = Command::new(&self.raftctl);
-        raftctl.args(command.split(' '));
-        raftctl.env("LIBRAFT_DIRECTORY", self.folder.join(format!("node-{node}")));
+        let mut raftctl = self.command(node, command);
         raftctl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        dies_with_parent(&mut raftctl);
         let mut child = raftctl.spawn().expect("raftctl starts");
         // It may exit before it prompts. Its output then says why.
         let _ = child.stdin.take().expect("its input is a pipe").write_all(answers.as_bytes());
@@ -125,6 +134,14 @@ impl Operator {
             true => Ok(said),
             false => Err(said),
         }
+    }
+
+    fn command(&self, node: usize, words: &str) -> Command {
+        let mut raftctl = Command::new(&self.raftctl);
+        raftctl.args(words.split(' ')).current_dir(&self.folder);
+        raftctl.env("LIBRAFT_DIRECTORY", format!("node-{node}"));
+        dies_with_parent(&mut raftctl);
+        raftctl
     }
 
     fn has_alert(&self, node: usize, alert: &str) -> bool {

@@ -81,7 +81,7 @@ fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
     let (leader, others) = nodes.roles();
     // Both survivors miss the last writes, and one misses more. So the choice matters, and
     // something is lost.
-    let survivors @ [behind, ahead] = [others[0], others[1]];
+    let survivors @ [_, ahead] = [others[0], others[1]];
     for node in survivors {
         nodes.kill(node);
         nodes.wait_for_writes(&nodes.running());
@@ -97,23 +97,23 @@ fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
     let [shorter, (term, index)] = survivors.map(|node| last_entry(operator, node));
     assert!(shorter < (term, index), "`inspect` must show which log is longer");
 
-    let warning = format!("are lost: those after {term}.{index}");
-    let declined = operator.run(ahead, "recover", "no\n").expect_err("the answer is no");
-    assert!(declined.contains(&warning), "it must say before what is lost: {declined}");
-    operator.sees(&format!("`recover`: \"{warning}\""));
-    operator.types(ahead, "recover", &format!("{term}.{index}\n"));
+    let inventories = survivors.map(|node| operator.saves(node, "recover inventory", node));
+    let lost = format!("{leader},{},{}", others[2], others[3]);
+    let command = format!("recover plan --lost {lost} {}", inventories.join(" "));
+    let apply = format!("recover apply {} --all", operator.saves(ahead, &command, "plan"));
+    let declined = operator.run(ahead, &apply, "no\n").expect_err("the answer is no");
+    let position = format!("up to index {index} of term {term}");
+    assert!(declined.contains(&position), "it must say before what is lost: {declined}");
+    survivors.into_iter().for_each(|node| drop(operator.types(node, &apply, "recover\n")));
     nodes.lost_writes = nodes.cluster.history.discard_after(term, index);
     assert!(nodes.lost_writes > 0, "the survivors were to miss some writes");
-    operator.does("start that node");
-    nodes.start(ahead);
-    nodes.wait_for_writes(&[ahead]);
-
-    nodes.start(behind);
-    operator.sees_problem(behind, "recovered without this member");
-    nodes.stop(behind);
-    operator.types(behind, "forget-group 7 --force", "");
-    nodes.start(behind);
-    change_voters(nodes, operator, ahead, &format!("add {behind} {}", nodes.address(behind)));
+    operator.does("start all five");
+    survivors.into_iter().for_each(|node| nodes.start(node));
+    nodes.wait_for_writes(&survivors);
+    for node in [leader, others[2], others[3]] {
+        nodes.start(node);
+        nodes.wait_for_writes(&[node]);
+    }
 }
 
 /// The term and the index that `raftctl inspect` shows as LAST ENTRY.

@@ -2,7 +2,7 @@ use libraft::ids::{RaftId, Uuid};
 use libraft::log::HardState;
 use libraft::Role;
 
-use super::trial::{change, membership};
+use super::trial::{change, empty, membership};
 use super::*;
 
 /// Node 4 forms the group alone.
@@ -71,4 +71,42 @@ fn a_replica_is_at_most_one_configuration_behind_its_log() {
     };
     says_commit(2).unwrap();
     breaks("configuration", says_commit(1));
+}
+
+/// Makes a node the only voter, with its log up to `last`.
+fn recover(trial: &mut Trial, node: u64, last: u64) -> Verdict {
+    let mut held = trial.held(node, last);
+    (held.group.membership_index, held.group.membership) =
+        (last, membership(&[node], &[]).to_bytes());
+    trial.see(Observation::Recovered { place: place(node), held, is_rebuilt: false })
+}
+
+#[test]
+fn a_recovered_group_has_exactly_the_entries_of_its_source() {
+    let mut trial = Trial::begun();
+    trial.lead(1, 2);
+    trial.swap(1, 0, 1, 10);
+    trial.swap(1, 1, 1, 11);
+    breaks("recovery", recover(&mut trial, 3, 2));
+    recover(&mut trial, 3, 3).unwrap();
+}
+
+#[test]
+fn the_old_formation_commits_nothing_after_the_new_one_unless_a_lost_node_returns() {
+    let commit_in_both = |returns: bool| {
+        let mut trial = Trial::begun();
+        trial.lead(1, 2);
+        trial.swap(1, 0, 1, 10);
+        recover(&mut trial, 3, 2).unwrap();
+        trial.vote(3, 9, 3).unwrap();
+        trial.replicate(3, &[], &[empty(3, 9)]);
+        trial.commit(3, 3).unwrap();
+        if returns {
+            trial.see(Observation::Returns { place: place(1) }).unwrap();
+        }
+        trial.replicate(1, &[2], &[empty(3, 2)]);
+        trial.commit(1, 3)
+    };
+    commit_in_both(true).unwrap();
+    breaks("one group", commit_in_both(false));
 }

@@ -10,10 +10,9 @@ import java.util.List;
  * @param backups The backups of all formations, by group and oldest first.
  * @param problems One sentence for each manifest that cannot be read.
  */
-public record BackupList(List<ArchivedBackup> backups, List<String> problems) {
+public record BackupList(List<Backup> backups, List<String> problems) {
     static BackupList read(ValueReader in) {
         in.readRecord();
-        return new BackupList(
-                in.readList(ArchivedBackup::read), in.readList(ValueReader::readString));
+        return new BackupList(in.readList(Backup::read), in.readList(ValueReader::readString));
     }
 }

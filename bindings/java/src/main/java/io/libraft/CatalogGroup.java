@@ -20,6 +20,8 @@ import java.util.List;
  * @param problem Why the last attempt to settle has failed; empty if none has. It is
  *     repeated.
  * @param data The {@code data} with which it was created.
+ * @param lost Whether a recovery has found no replica with its state. It then has no
+ *     members, until it is created again from a backup, or deleted.
  */
 public record CatalogGroup(
         long groupId,
@@ -28,7 +30,8 @@ public record CatalogGroup(
         List<Long> leaving,
         boolean settled,
         String problem,
-        byte[] data) {
+        byte[] data,
+        boolean lost) {
     static CatalogGroup read(ValueReader in) {
         in.readRecord();
         return new CatalogGroup(
@@ -38,7 +41,8 @@ public record CatalogGroup(
                 in.readList(ValueReader::readLong),
                 in.readBoolean(),
                 in.readString(),
-                in.readBytes());
+                in.readBytes(),
+                in.readBoolean());
     }
 
     /**
@@ -66,6 +70,6 @@ public record CatalogGroup(
     }
 
     private Object[] fields() {
-        return new Object[] {groupId, generation, members, leaving, settled, problem, data};
+        return new Object[] {groupId, generation, members, leaving, settled, problem, data, lost};
     }
 }

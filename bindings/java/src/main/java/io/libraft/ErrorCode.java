@@ -100,6 +100,11 @@ public enum ErrorCode {
      * automatically.
      */
     REMOVED(307),
+    /**
+     * The group would begin empty, although the catalog's archive has backups of its id. An
+     * operator must restore it, or start it empty.
+     */
+    BACKUPS_EXIST(308),
     /** A file could not be read or written. */
     IO(401),
     /** The disk is full. Service resumes automatically when space is available. */
@@ -233,7 +238,7 @@ public enum ErrorCode {
                     ->
                     new StateMachineException(details);
             case IO, CORRUPTED, DIRECTORY_IN_USE, WRONG_IDENTITY, NEWER_FORMAT, PERMISSION_DENIED,
-                    STORAGE_FAILED, ADDRESS_IN_USE, HANDSHAKE_REFUSED ->
+                    STORAGE_FAILED, ADDRESS_IN_USE, BACKUPS_EXIST, HANDSHAKE_REFUSED ->
                     new OperationalException(details);
             case PANICKED, INTERNAL ->
                     new InternalException(details);

@@ -8,13 +8,14 @@ public final class FindOptions extends Options {
     public FindOptions() {}
 
     /**
-     * Considers only backups whose index is below this. 0 means no limit.
+     * Considers only backups that were made no later than this, in seconds since the Unix
+     * epoch. 0 means no limit.
      *
-     * @param beforeIndex the value
+     * @param beforeSeconds the value
      * @return this
      */
-    public FindOptions beforeIndex(long beforeIndex) {
-        set("beforeIndex", beforeIndex);
+    public FindOptions beforeSeconds(long beforeSeconds) {
+        set("beforeSeconds", beforeSeconds);
         return this;
     }
 

@@ -199,27 +199,16 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * A new group starts from a backup in this archive. Give all initial members the same
-     * backup: a member with a different backup, or none, is refused. Members that are added
-     * later receive the state from the group. Ignored if the data directory already holds the
-     * group.
+     * A new group begins with the newest backup in this archive, which may be of another
+     * cluster. Give it to all initial members. It is ignored once the group exists, and if
+     * {@code backupTo} has another backup as its newest. A group with {@code backupTo} does not
+     * need it: see that option.
      *
      * @param restoreFrom the value
      * @return this
      */
     public GroupOptions restoreFrom(Storage restoreFrom) {
         set("restoreFrom", restoreFrom);
-        return this;
-    }
-
-    /**
-     * The index of the backup in {@code restoreFrom}. 0 means the newest one.
-     *
-     * @param restoreIndex By default 0.
-     * @return this
-     */
-    public GroupOptions restoreIndex(long restoreIndex) {
-        set("restoreIndex", restoreIndex);
         return this;
     }
 
@@ -323,6 +312,9 @@ public final class GroupOptions extends Options {
      * each backup. Give all members the same archive, and the same options for it. Several
      * groups of a cluster may share an archive.
      *
+     * <p>A new group does not form while the archive has backups of it, or cannot be read. It
+     * waits for {@code raftctl restore} or {@code raftctl start-empty}.
+     *
      * @param backupTo the value
      * @return this
      */
@@ -344,9 +336,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * How many of the newest backups stay in {@code backupTo}. Older ones are removed once a
-     * newer one has been verified, unless {@code retainedBackupDays} keeps them. Backups of
-     * other formations of the group are never removed. If both options are 0, all backups stay.
+     * At least this many of the newest backups stay in {@code backupTo}. Once a newer backup
+     * has been verified, the chains are removed in which neither this option nor {@code
+     * retainedBackupDays} keeps one. Backups of other formations of the group are never
+     * removed. If both options are 0, all backups stay.
      *
      * @param retainedBackups By default 0; from 0 to 100,000.
      * @return this

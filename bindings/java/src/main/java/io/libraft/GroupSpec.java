@@ -54,4 +54,18 @@ public final class GroupSpec extends Options {
         set("machineVersion", machineVersion);
         return this;
     }
+
+    /**
+     * The name of a backup in the catalog's {@code backupTo}, with whose state the group
+     * begins. It may be of another group id. The group has at least the backup's {@code
+     * machineVersion}, and the backup's {@code data} if it is given none. Without a name, the
+     * group begins empty.
+     *
+     * @param backup the value
+     * @return this
+     */
+    public GroupSpec backup(String backup) {
+        set("backup", backup);
+        return this;
+    }
 }

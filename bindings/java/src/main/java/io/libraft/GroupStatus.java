@@ -55,8 +55,8 @@ import java.util.UUID;
  *     hold the current state, in milliseconds. It stays low while the group is idle. If no
  *     backup is known, this is the time since the member became the leader. Only the leader
  *     knows it; on other members it is 0.
- * @param backupFailure Why the last scheduled backup or prune failed, if it did. It is
- *     retried. Only the leader knows it.
+ * @param backupFailure Why the last scheduled backup failed, if it did. It is retried. Only
+ *     the leader knows it.
  * @param hasPredecessor Whether this formation began with a restore or a recovery. An
  *     earlier formation may then have acknowledged entries that this one lacks. False until
  *     the replica knows its members.

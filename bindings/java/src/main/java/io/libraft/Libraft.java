@@ -36,9 +36,9 @@ public final class Libraft {
     }
 
     /**
-     * Finds the newest backup of a group, if there is one. If the group was formed several
-     * times, only the formation that was backed up last counts. Fails with {@link
-     * ErrorCode#CORRUPTED}, or as the archive does. By default the call has no timeout.
+     * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+     * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
+     * default the call has no timeout.
      *
      * @param archive the archive
      * @param groupId the group id
@@ -50,9 +50,9 @@ public final class Libraft {
     }
 
     /**
-     * Finds the newest backup of a group, if there is one. If the group was formed several
-     * times, only the formation that was backed up last counts. Fails with {@link
-     * ErrorCode#CORRUPTED}, or as the archive does. By default the call has no timeout.
+     * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+     * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
+     * default the call has no timeout.
      *
      * @param archive the archive
      * @param groupId the group id
@@ -66,9 +66,9 @@ public final class Libraft {
     }
 
     /**
-     * Finds the newest backup of a group, if there is one. If the group was formed several
-     * times, only the formation that was backed up last counts. Fails with {@link
-     * ErrorCode#CORRUPTED}, or as the archive does. By default the call has no timeout.
+     * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+     * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
+     * default the call has no timeout.
      *
      * @param archive the archive
      * @param groupId the group id
@@ -104,55 +104,31 @@ public final class Libraft {
     }
 
     /**
-     * Removes the backup of a group at {@code index}, if it exists. Its blocks stay until
-     * {@code pruneBackups}. By default the call has no timeout.
+     * Removes all backups in a folder of an archive: the {@code chain} of a backup, or a
+     * group's id for all of its chains. Fails with {@link ErrorCode#NOT_FOUND} if there are
+     * none. By default the call has no timeout.
      *
      * @param archive the archive
-     * @param groupId the group id
-     * @param index the index
+     * @param folder the folder
      * @return the call, which has begun
      */
-    public static Pending<Void> removeBackup(Storage archive, long groupId, long index) {
-        return Handle.NONE.submit("remove_backup", ValueReader::readVoid, archive, groupId, index);
+    public static Pending<Void> removeBackups(Storage archive, String folder) {
+        return Handle.NONE.submit("remove_backups", ValueReader::readVoid, archive, folder);
     }
 
     /**
-     * Removes the backup of a group at {@code index}, if it exists. Its blocks stay until
-     * {@code pruneBackups}. By default the call has no timeout.
+     * Removes all backups in a folder of an archive: the {@code chain} of a backup, or a
+     * group's id for all of its chains. Fails with {@link ErrorCode#NOT_FOUND} if there are
+     * none. By default the call has no timeout.
      *
      * @param archive the archive
-     * @param groupId the group id
-     * @param index the index
+     * @param folder the folder
      * @param timeout the longest time that the call may take
      * @return the call, which has begun
      */
-    public static Pending<Void> removeBackup(
-            Storage archive, long groupId, long index, Duration timeout) {
+    public static Pending<Void> removeBackups(
+            Storage archive, String folder, Duration timeout) {
         return Handle.NONE.withTimeout(timeout).submit(
-                "remove_backup", ValueReader::readVoid, archive, groupId, index);
-    }
-
-    /**
-     * Removes the blocks that no backup needs, and returns their number. Fails with {@link
-     * ErrorCode#BUSY} while a backup is in progress. By default the call has no timeout.
-     *
-     * @param archive the archive
-     * @return the call, which has begun
-     */
-    public static Pending<Long> pruneBackups(Storage archive) {
-        return Handle.NONE.submit("prune_backups", ValueReader::readLong, archive);
-    }
-
-    /**
-     * Removes the blocks that no backup needs, and returns their number. Fails with {@link
-     * ErrorCode#BUSY} while a backup is in progress. By default the call has no timeout.
-     *
-     * @param archive the archive
-     * @param timeout the longest time that the call may take
-     * @return the call, which has begun
-     */
-    public static Pending<Long> pruneBackups(Storage archive, Duration timeout) {
-        return Handle.NONE.withTimeout(timeout).submit(
-                "prune_backups", ValueReader::readLong, archive);
+                "remove_backups", ValueReader::readVoid, archive, folder);
     }
 }

@@ -34,6 +34,9 @@ import java.util.UUID;
  * @param problem The member's problem, as a human-readable phrase that follows its name:
  *     "is behind". Empty if there is none. Only the leader knows it; on other members it is
  *     empty.
+ * @param awaitsVote It is a learner that was a voter until the group was recovered. It gets
+ *     its vote back once it has the state, and so does its node if that returns with an
+ *     empty data directory.
  */
 public record Member(
         long raftId,
@@ -50,7 +53,8 @@ public record Member(
         String text,
         long machineVersion,
         long featureLevel,
-        String problem) {
+        String problem,
+        boolean awaitsVote) {
     static Member read(ValueReader in) {
         in.readRecord();
         return new Member(
@@ -68,6 +72,7 @@ public record Member(
                 in.readString(),
                 in.readLong(),
                 in.readLong(),
-                in.readString());
+                in.readString(),
+                in.readBoolean());
     }
 }

@@ -8,7 +8,8 @@ package io.libraft;
  * ErrorCode#IO}, {@link ErrorCode#CORRUPTED}, {@link ErrorCode#DIRECTORY_IN_USE}, {@link
  * ErrorCode#WRONG_IDENTITY}, {@link ErrorCode#NEWER_FORMAT}, {@link
  * ErrorCode#PERMISSION_DENIED}, {@link ErrorCode#STORAGE_FAILED}, {@link
- * ErrorCode#ADDRESS_IN_USE}, {@link ErrorCode#HANDSHAKE_REFUSED}.
+ * ErrorCode#ADDRESS_IN_USE}, {@link ErrorCode#BACKUPS_EXIST}, {@link
+ * ErrorCode#HANDSHAKE_REFUSED}.
  */
 public final class OperationalException extends LibraftException {
     private static final long serialVersionUID = 1L;

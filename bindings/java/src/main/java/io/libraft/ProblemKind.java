@@ -56,9 +56,9 @@ public enum ProblemKind {
     FORMATION_REFUSED(307),
     /** The group already exists, without this data directory. */
     NOT_JOINED(308),
-    /** This node is copying the backup that {@code restoreFrom} names. */
+    /** This node reads the archive, to find or copy the state with which the group begins. */
     FETCHING(309),
-    /** The backup that {@code restoreFrom} names cannot be used. */
+    /** The group cannot begin, because its archive or its backup cannot be used. */
     BACKUP_UNAVAILABLE(310),
     /** This node waits to be added to the group by its leader. */
     NOT_ADDED(311),
@@ -68,6 +68,8 @@ public enum ProblemKind {
     SECOND_GROUP(313),
     /** Another formation of the group has replaced this replica, which keeps its data. */
     SUPERSEDED(314),
+    /** The group has backups, so it does not begin empty by itself. */
+    AWAITS_RESTORE(315),
     /** The group has no leader that this node knows. */
     NO_LEADER(401),
     /** The leader commits nothing. */
@@ -100,8 +102,8 @@ public enum ProblemKind {
     MACHINE_LINGERS(509),
     /** The catalog has not started the groups of this node yet. */
     CATALOG_STARTING(601),
-    /** The replica was recovered, and does not serve until the catalog has adopted it. */
-    UNADOPTED(602),
+    /** The catalog lists groups of which no replica has survived. */
+    GROUPS_LOST(602),
     /**
      * The catalog has given this node the group, but the program has started that id itself.
      */

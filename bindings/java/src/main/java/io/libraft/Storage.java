@@ -83,9 +83,9 @@ public interface Storage {
     /**
      * The ready-made storage: each object is a file. It leaves 32 MiB of the disk free.
      *
-     * @param directory where the files are; created if it does not exist
+     * @param directory where the files are; created when it is first used
      * @return the storage; its methods throw a {@link LibraftException} if the disk fails
-     * @throws LibraftException if the directory cannot be created or read
+     * @throws LibraftException if the path is empty
      */
     static Storage directory(Path directory) {
         return new DirectoryStorage(directory);

@@ -131,6 +131,8 @@ class TestingTest {
         try (Cluster<Store> cluster = Cluster.open(node -> node.startStore(shared), options())) {
             cluster.get(1).put("k", "v").await();
         }
+        // A new group would wait beside the backups of the store.
+        shared.backupTo(new MemoryStorage());
         Starter<Group> starter = node -> node.startGroup(shared, new Ledger());
         try (Cluster<Group> cluster = Cluster.open(starter, options().size(1))) {
             assertEquals(7, cluster.get(1).groupId());

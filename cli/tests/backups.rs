@@ -1,4 +1,4 @@
-//! `raftctl snapshot` on an archive that a running group has written.
+//! `raftctl backups` on an archive that a running group has written.
 
 use std::path::Path;
 use std::process::Command;
@@ -63,16 +63,16 @@ fn propose(group: &Group, text: &str) {
     receiver.recv_timeout(TIMEOUT).expect("it completes").expect("it is applied");
 }
 
-/// Runs `raftctl snapshot`. Returns its output, and whether it succeeded.
+/// Runs `raftctl backups`. Returns its output, and whether it succeeded.
 fn raftctl(arguments: &[&str]) -> (String, bool) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
-    let output = command.arg("snapshot").args(arguments).output().expect("raftctl runs");
+    let output = command.arg("backups").args(arguments).output().expect("raftctl runs");
     let text = [output.stdout, output.stderr].concat();
     (String::from_utf8(text).expect("it prints UTF-8"), output.status.success())
 }
 
 #[test]
-fn an_operator_lists_verifies_removes_and_prunes_backups() {
+fn an_operator_lists_verifies_and_removes_backups() {
     let folder =
         Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("archive-{}", std::process::id()));
     let archive = folder.join("archive");
@@ -90,7 +90,7 @@ fn an_operator_lists_verifies_removes_and_prunes_backups() {
     let group = node.start_group(options, Machine(Vec::new())).expect("it starts");
     group.wait_ready(TIMEOUT).wait().expect("the group is ready");
 
-    assert!(raftctl(&["list", directory]).0.contains("it has no folder `backups`"));
+    assert!(raftctl(&["list", directory]).0.contains("is not an archive"));
     propose(&group, "one");
     let first = back_up(&group, &archive);
     propose(&group, "two");
@@ -98,26 +98,26 @@ fn an_operator_lists_verifies_removes_and_prunes_backups() {
     assert!(second.written_bytes < first.written_bytes, "{second:?}");
 
     let (text, succeeded) = raftctl(&["list", directory]);
-    assert!(succeeded && text.lines().count() == 3 && text.contains("test, "), "{text}");
+    assert!(succeeded && text.lines().count() == 3 && text.contains(&second.name), "{text}");
     let (json, _) = raftctl(&["list", directory, "--json"]);
     let begin = format!("[{{\"group_id\":7,\"index\":{},", first.index);
     assert!(json.starts_with(&begin), "{json}");
     let (text, succeeded) = raftctl(&["verify", directory]);
     assert!(succeeded && text.contains("every backup can be restored"), "{text}");
 
-    let index = first.index.to_string();
-    assert!(raftctl(&["remove", directory, "7", &index]).1);
-    assert!(!raftctl(&["remove", directory, "7", &index]).1, "there is no such backup");
-    let (json, _) = raftctl(&["prune", directory, "--json"]);
-    assert_eq!(json, "{\"removed_blocks\":1}\n");
-    assert!(raftctl(&["verify", directory]).1);
-
-    let blocks = archive.join("backup-blocks");
-    let block = std::fs::read_dir(blocks).expect("it has blocks").next();
-    let block = block.expect("it has one").expect("it is readable").path();
+    let blocks = std::fs::read_dir(archive.join("backups").join(&first.chain));
+    let blocks = blocks.expect("it is a folder").map(|entry| entry.expect("it is readable").path());
+    let block = blocks.min().expect("it has one");
     std::fs::write(&block, "damage").expect("the test may write");
     let (text, succeeded) = raftctl(&["verify", directory]);
     assert!(!succeeded && text.contains(block.to_str().expect("UTF-8")), "{text}");
+
+    assert!(!raftctl(&["remove", &first.chain, directory]).1, "it is not confirmed");
+    assert!(!raftctl(&["remove", &first.name, directory, "--yes"]).1, "it is no folder");
+    let (text, succeeded) = raftctl(&["remove", &first.chain, directory, "--yes"]);
+    assert!(succeeded && text.contains("removes 2 backups"), "{text}");
+    back_up(&group, &archive);
+    assert!(raftctl(&["verify", directory]).1);
 
     node.close().wait().expect("the node closes");
     std::fs::remove_dir_all(&folder).expect("the folder is deleted");

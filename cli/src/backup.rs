@@ -1,0 +1,171 @@
+//! `raftctl snapshot` and `backup`: save the state of one group, or of all groups of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use libraft::control::{Answer, HostedReplica, NodeCommand, Request, Session};
+use libraft::lock::Mutex;
+use libraft::{Backup, Code, Error};
+use serde_json::{json, Value};
+
+use crate::arguments::{GroupTarget, Target};
+use crate::ask::{ask, group_id, session, NodeError};
+use crate::backups::json_of;
+use crate::catalog::Catalog;
+use crate::failure::Verdict;
+use crate::status::absolute;
+use crate::text::{explain, shown, size, some_of};
+use crate::Outcome;
+
+/// How many groups are backed up at a time.
+const CONCURRENCY: usize = 4;
+
+pub fn snapshot(group: &GroupTarget) -> Outcome<()> {
+    let taken = ask(&group.target.directory, Request::Snapshot(group_id(group)?))?;
+    match group.target.json {
+        true => println!("{taken}"),
+        false => println!("the state at index {} is saved", taken["index"]),
+    }
+    Ok(())
+}
+
+pub fn one(group: &GroupTarget, archive: Option<&Path>) -> Outcome<()> {
+    let directory = archive.map(absolute).transpose()?;
+    let request = Request::Backup { group_id: group_id(group)?, directory };
+    let backup = back_up(&*session(&group.target.directory)?, request).map_err(NodeError)?;
+    match group.target.json {
+        true => println!("{}", json_of(&backup)),
+        false => println!("{}\nits name is {}", describe(&backup), shown(&backup.name)),
+    }
+    Ok(())
+}
+
+/// One group that fails does not keep the others from their backups.
+pub fn all(target: &Target, archive: Option<&Path>) -> Outcome<()> {
+    let (session, directory) = (session(&target.directory)?, archive.map(absolute).transpose()?);
+    let requests = requests(target, &session, directory)?;
+    let (waiting, results) = (Mutex::new(requests.into_iter()), Mutex::new(BTreeMap::new()));
+    let next = || waiting.lock().next();
+    let work = || {
+        while let Some((group_id, request)) = next() {
+            let result = request.and_then(|request| back_up(&session, request));
+            match &result {
+                Ok(backup) if !target.json => println!("{}", describe(backup)),
+                Ok(_) => {}
+                Err(error) => eprintln!("group {group_id} has failed: {}", shown(&error.message)),
+            }
+            results.lock().insert(group_id, result);
+        }
+    };
+    std::thread::scope(|scope| (0..CONCURRENCY).for_each(|_| drop(scope.spawn(work))));
+
+    let results = results.lock();
+    let failed = results.iter().filter_map(|(id, result)| Some((*id, result.as_ref().err()?)));
+    if target.json {
+        let failure =
+            |(id, it): (u64, &Error)| json!({ "group_id": id, "error": shown(&it.message) });
+        let backups: Value = results.values().flatten().map(json_of).collect();
+        let failures: Value = failed.clone().map(failure).collect();
+        println!("{}", json!({ "backups": backups, "failures": failures }));
+    }
+    let (failed, count): (Vec<u64>, _) = (failed.map(|(id, _)| id).collect(), results.len());
+    if failed.is_empty() {
+        explain(target.json, &format!("all {count} groups are backed up"));
+        return Ok(());
+    }
+    let (failed_count, ids) = (failed.len(), some_of(&failed));
+    Err(Verdict(format!("{failed_count} of {count} groups were not backed up: {ids}")).into())
+}
+
+/// What to ask for each group of the cluster, apart from the catalog.
+fn requests(
+    target: &Target,
+    session: &Session,
+    directory: Option<String>,
+) -> Outcome<BTreeMap<u64, libraft::Result<Request>>> {
+    let Answer::Node { node, .. } = session.ask(Request::Node).map_err(NodeError)? else {
+        return Err(unexpected().into());
+    };
+    let catalog = Catalog::find(&target.directory)?;
+    let recorded = catalog.as_ref().map(Catalog::list).transpose()?.unwrap_or_default();
+    let unreachable = || Err(Error::rejected(Code::Unreachable, "no node that answers runs it"));
+    let mut requests: BTreeMap<_, _> =
+        recorded.iter().map(|it| (it.group_id, unreachable())).collect();
+
+    let mut replicas = replicas(session, node.node_id, &node.address)?;
+    // The last one counts. A leader shows the backup in its status, but only this node has the
+    // directory.
+    let uses_directory = |node_id| directory.is_some() && node_id == node.node_id;
+    replicas.sort_by_key(|it| (uses_directory(it.node_id), it.hosted.ready, it.hosted.leads));
+    for Replica { node_id, address, hosted } in replicas {
+        let HostedReplica { group_id, generation, .. } = hosted;
+        // A replica of a deleted group may still run for a moment.
+        if generation != 0 && catalog.is_some() && !requests.contains_key(&group_id) {
+            continue;
+        }
+        let request = match &directory {
+            None => {
+                Ok(Request::ToNode { node_id, address, command: NodeCommand::Backup(group_id) })
+            }
+            Some(_) if node_id == node.node_id => {
+                Ok(Request::Backup { group_id, directory: directory.clone() })
+            }
+            Some(_) => {
+                let message = "it runs only on other nodes, which write only to their `backup_to`";
+                Err(Error::rejected(Code::GroupNotFound, message))
+            }
+        };
+        requests.insert(group_id, request);
+    }
+    if let Some(catalog) = catalog {
+        requests.remove(&catalog.id_and_evictions()?.0);
+    }
+    Ok(requests)
+}
+
+struct Replica {
+    node_id: u64,
+    address: String,
+    hosted: HostedReplica,
+}
+
+/// The replicas on a node, on the other members of its groups, on those of their groups, and so on.
+fn replicas(session: &Session, own_id: u64, own_address: &str) -> Outcome<Vec<Replica>> {
+    let (mut replicas, mut known) = (Vec::new(), BTreeSet::from([own_id]));
+    let mut waiting = vec![(own_id, own_address.to_string())];
+    while let Some((node_id, address)) = waiting.pop() {
+        let command = NodeCommand::Hosted;
+        let request = Request::ToNode { node_id, address: address.clone(), command };
+        let hosted = match session.ask(request) {
+            Ok(Answer::Hosted(hosted)) => hosted,
+            Ok(_) => return Err(unexpected().into()),
+            Err(error) if node_id == own_id => return Err(NodeError(error).into()),
+            Err(error) => {
+                let cause = shown(&error.message);
+                eprintln!("groups that only node {node_id} runs are not backed up: {cause}");
+                continue;
+            }
+        };
+        waiting.extend(hosted.nodes.into_iter().filter(|(other, _)| known.insert(*other)));
+        let replica = |hosted| Replica { node_id, address: address.clone(), hosted };
+        replicas.extend(hosted.replicas.into_iter().map(replica));
+    }
+    Ok(replicas)
+}
+
+fn back_up(session: &Session, request: Request) -> libraft::Result<Backup> {
+    match session.ask(request)? {
+        Answer::Backup(backup) => Ok(backup),
+        _ => Err(unexpected()),
+    }
+}
+
+pub fn unexpected() -> Error {
+    Error::unknown(Code::NewerFormat, "the node has answered another request than was made")
+}
+
+fn describe(Backup { group_id, index, bytes, written_bytes, .. }: &Backup) -> String {
+    let (state, new) = (size(*bytes), size(*written_bytes));
+    let what = format!("the state of group {group_id} at index {index}");
+    format!("{what} is backed up: {state}, of which {new} were new")
+}

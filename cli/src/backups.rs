@@ -1,0 +1,231 @@
+//! `raftctl backups`: lists, verifies and removes the backups in a directory, or in the `backup_to`
+//! of a running node.
+
+use std::io::{IsTerminal, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::{Args, Subcommand};
+use libraft::backup::{self, Archive};
+use libraft::control::{Answer, ArchiveCall, Request, Session};
+use libraft::{Backup, Code, DirectoryStorage, Error, Storage};
+use serde_json::{json, Value};
+
+use crate::arguments::{GroupTarget, Target};
+use crate::ask::{group_id, session, NodeError};
+use crate::backup::unexpected;
+use crate::catalog::Catalog;
+use crate::failure::Verdict;
+use crate::text::{confirm, escaped, explain, print_table, shown, size, utc};
+use crate::Outcome;
+
+#[derive(Subcommand)]
+pub enum BackupsCommand {
+    /// Show the backups, by group and oldest first
+    List(ArchiveTarget),
+    /// Read all backups, and report any damage
+    Verify(ArchiveTarget),
+    /// Remove a chain, all chains of a formation, or all backups of a group
+    Remove {
+        /// A backup's name, cut at any `/`: the group's id, a formation's folder or a chain
+        folder: String,
+        #[command(flatten)]
+        target: ArchiveTarget,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+#[derive(Args)]
+pub struct ArchiveTarget {
+    /// The directory of the archive; without it, the `backup_to` of a running node
+    archive: Option<PathBuf>,
+    /// The data directory of that node
+    #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
+    directory: Option<PathBuf>,
+    /// Whose `backup_to`, if the node runs several groups and no catalog; `list` shows only these
+    #[arg(short, long, value_name = "ID")]
+    group: Option<u64>,
+    /// Print machine-readable JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub fn run(command: BackupsCommand) -> Outcome<()> {
+    match command {
+        BackupsCommand::List(target) => list(&target),
+        BackupsCommand::Verify(target) => verify(&target),
+        BackupsCommand::Remove { folder, target, yes } => remove(&target, &folder, yes),
+    }
+}
+
+impl ArchiveTarget {
+    fn open(&self) -> Outcome<Box<dyn Storage>> {
+        match (&self.archive, &self.directory) {
+            (Some(path), _) => match std::fs::metadata(path.join("backups")) {
+                Ok(_) => Ok(Box::new(DirectoryStorage::at(path)?)),
+                Err(error) => {
+                    let path = path.display();
+                    Err(format!("{path} is not an archive: its folder `backups`: {error}").into())
+                }
+            },
+            (None, Some(directory)) => Ok(Box::new(NodeArchive::of(directory, self.group)?)),
+            (None, None) => Err("name an archive, or a running node with --directory".into()),
+        }
+    }
+}
+
+/// The `backup_to` of a running node, which raftctl reaches through the control socket.
+pub struct NodeArchive {
+    session: Arc<Session>,
+    group_id: Option<u64>,
+}
+
+impl NodeArchive {
+    /// That of a group. If the node does not run it, or none is named, that of its catalog.
+    pub fn of(directory: &Path, group: Option<u64>) -> Outcome<NodeArchive> {
+        let target = Target { directory: directory.to_path_buf(), json: false };
+        let group_id = match Catalog::find(directory)? {
+            Some(_) => group,
+            None => Some(group_id(&GroupTarget { target, group })?),
+        };
+        Ok(NodeArchive { session: session(directory)?, group_id })
+    }
+
+    fn ask(&self, call: ArchiveCall) -> libraft::Result<Answer> {
+        let answer = self.session.ask(Request::Archive { group_id: self.group_id, call });
+        answer.map_err(|error| Error { message: shown(&error.message), ..error })
+    }
+}
+
+impl Storage for NodeArchive {
+    fn put(&self, _name: &str, _content: &[u8]) -> libraft::Result<()> {
+        Err(Error::rejected(Code::Unsupported, "only the node writes to its archive"))
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> libraft::Result<bool> {
+        let Answer::Object(object) = self.ask(ArchiveCall::Get(name.to_string()))? else {
+            return Err(unexpected());
+        };
+        content.clear();
+        content.extend_from_slice(object.as_deref().unwrap_or_default());
+        Ok(object.is_some())
+    }
+
+    fn remove(&self, name: &str) -> libraft::Result<()> {
+        self.ask(ArchiveCall::Remove(name.to_string())).map(drop)
+    }
+
+    fn list(&self, prefix: &str) -> libraft::Result<Vec<String>> {
+        match self.ask(ArchiveCall::List(prefix.to_string()))? {
+            Answer::Names(names) => Ok(names),
+            _ => Err(unexpected()),
+        }
+    }
+
+    fn sync(&self) -> libraft::Result<()> {
+        self.ask(ArchiveCall::Sync).map(drop)
+    }
+
+    fn display(&self, name: &str) -> String {
+        format!("{name} in `backup_to`")
+    }
+}
+
+fn list(target: &ArchiveTarget) -> Outcome<()> {
+    let storage = target.open()?;
+    let backups = match target.group {
+        Some(group_id) => Archive::new(&*storage).backups_of(group_id),
+        None => backup::list(&*storage),
+    }?;
+    if target.json {
+        let json_of = |found: &libraft::Result<Backup>| match found {
+            Ok(found) => json_of(found),
+            Err(error) => json!({ "error": error.message }),
+        };
+        println!("{}", backups.iter().map(json_of).collect::<Value>());
+        return Ok(());
+    }
+    let names = ["GROUP", "MADE (UTC)", "INDEX", "STATE", "WRITTEN", "CLUSTER", "NAME"];
+    let mut rows = vec![names.map(str::to_string).to_vec()];
+    rows.extend(backups.iter().flatten().map(|it| {
+        let name = format!("{}{}", it.name, if it.is_deleted { " (deleted group)" } else { "" });
+        let (group, made, index) = (it.group_id.to_string(), utc(it.made_at_seconds), it.index);
+        let (state, written) = (size(it.bytes), size(it.written_bytes));
+        vec![group, made, index.to_string(), state, written, shown(&it.cluster), name]
+    }));
+    print_table(&rows);
+    backups.iter().filter_map(|it| it.as_ref().err()).for_each(|error| println!("* {error}"));
+    Ok(())
+}
+
+fn verify(target: &ArchiveTarget) -> Outcome<()> {
+    let (mut progress, mut bytes) = (Progress::default(), 0);
+    let damage = backup::verify(&*target.open()?, &mut |read, all| {
+        bytes = read;
+        progress.show(read, all);
+    })?;
+    progress.end();
+    if target.json {
+        let damage: Vec<&str> = damage.iter().map(|error| error.message.as_str()).collect();
+        println!("{}", json!({ "verified_bytes": bytes, "damage": damage }));
+    } else if damage.is_empty() {
+        println!("{} were read: every backup can be restored", size(bytes));
+    } else {
+        damage.iter().for_each(|error| println!("{error}"));
+        println!("If the newest backup of a group is damaged, remove its chain and back up again.");
+    }
+    match damage.len() {
+        0 => Ok(()),
+        count => Err(Verdict(format!("the archive has failed {count} of its checks")).into()),
+    }
+}
+
+fn remove(target: &ArchiveTarget, folder: &str, yes: bool) -> Outcome<()> {
+    let (storage, folder) = (target.open()?, folder.trim_end_matches('/'));
+    let archive = Archive::new(&*storage);
+    let count = archive.count(folder)?;
+    explain(target.json, &format!("This removes {count} backups for good: all in {folder}."));
+    if !yes && !confirm("remove")? {
+        return Err("nothing was removed".into());
+    }
+    archive.remove(folder).map_err(NodeError)?;
+    match target.json {
+        true => println!("{}", json!({ "removed_backups": count })),
+        false => println!("they are removed"),
+    }
+    Ok(())
+}
+
+pub fn json_of(backup: &Backup) -> Value {
+    let mut json = json!(backup);
+    json["cluster"] = shown(&backup.cluster).into();
+    json["data"] = escaped(&backup.data).into();
+    json
+}
+
+/// A progress indicator for a terminal.
+#[derive(Default)]
+struct Progress {
+    shown: Option<u64>,
+}
+
+impl Progress {
+    fn show(&mut self, done: u64, all: u64) {
+        let percent = done.saturating_mul(100) / all.max(1);
+        if self.shown == Some(percent) || !std::io::stderr().is_terminal() {
+            return;
+        }
+        self.shown = Some(percent);
+        let bar = "#".repeat(percent as usize / 4);
+        eprint!("\r[{bar:<25}] {percent:>3}% read");
+        let _ = std::io::stderr().flush();
+    }
+
+    fn end(&self) {
+        if self.shown.is_some() {
+            eprintln!();
+        }
+    }
+}

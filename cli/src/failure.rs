@@ -1,0 +1,64 @@
+//! How `raftctl` reports that a command has failed: with a line on the standard error, and with
+//! `--json` also with an object on the standard output, in place of the result.
+
+use std::error::Error;
+use std::ffi::OsString;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use libraft::Code;
+use serde_json::json;
+
+use crate::ask::NodeError;
+
+static IS_JSON: AtomicBool = AtomicBool::new(false);
+
+/// The conclusion of a check that has printed its findings. They are its only JSON.
+#[derive(Debug)]
+pub struct Verdict(pub String);
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Error for Verdict {}
+
+/// Looks for `--json` among the words of a command line, which need not be valid.
+pub fn choose_format(words: &[OsString]) {
+    let is_json = words.iter().take_while(|word| *word != "--").any(|word| word == "--json");
+    IS_JSON.store(is_json, Ordering::Relaxed);
+}
+
+/// Reports the error that ends a command.
+pub fn report(error: &(dyn Error + 'static)) {
+    if !error.is::<Verdict>() {
+        let of_node = error.downcast_ref().map(|NodeError(cause)| cause);
+        print_json(&error.to_string(), of_node.or(error.downcast_ref()));
+    }
+    eprintln!("raftctl: {error}");
+}
+
+/// Reports a wrong command line, or prints the help that was asked for, and exits.
+pub fn exit_with_usage(error: &clap::Error) -> ! {
+    if error.use_stderr() {
+        let text = error.to_string();
+        let message = text.split("\n\n").next().unwrap_or(&text).trim_start_matches("error: ");
+        print_json(message, Some(&libraft::Error::rejected(Code::InvalidArgument, message)));
+    }
+    error.exit()
+}
+
+/// Without a `cause` from the library, only the message is known.
+fn print_json(message: &str, cause: Option<&libraft::Error>) {
+    if IS_JSON.load(Ordering::Relaxed) {
+        let error = json!({
+            "message": message,
+            "code": cause.map(|cause| cause.code),
+            "outcome": cause.map(|cause| cause.outcome),
+            "retriable": cause.is_some_and(libraft::Error::retriable),
+        });
+        println!("{}", json!({ "error": error }));
+    }
+}

@@ -1,0 +1,150 @@
+//! `raftctl recover`: the one procedure for any lost majority. See `docs/recovery.md`.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use libraft::stopped::{self, Inventory, Plan, StoppedNode};
+use serde_json::json;
+
+use crate::arguments::StoppedTarget;
+use crate::stopped::{open, open_for_reading};
+use crate::text::{confirm, explain};
+use crate::Outcome;
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub struct Recover {
+    #[command(subcommand)]
+    step: Option<Step>,
+    #[command(flatten)]
+    target: Option<StoppedTarget>,
+    #[command(flatten)]
+    losses: Losses,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Args)]
+struct Losses {
+    /// The nodes whose directories are lost for good, such as 2,3
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    lost: Vec<u64>,
+    /// Describe each group, however many there are
+    #[arg(long)]
+    all: bool,
+}
+
+#[derive(Subcommand)]
+enum Step {
+    /// Print what a stopped node holds, as a file for `plan`. Changes nothing
+    Inventory(StoppedTarget),
+    /// Print a plan, as a file for `apply`, and describe it on stderr. Changes nothing
+    Plan {
+        #[command(flatten)]
+        losses: Losses,
+        /// The inventories of all surviving nodes
+        #[arg(required = true, value_name = "INVENTORY")]
+        inventories: Vec<PathBuf>,
+    },
+    /// Apply a plan to a stopped node. It is safe to repeat
+    Apply {
+        #[command(flatten)]
+        target: StoppedTarget,
+        /// The file that `plan` has printed
+        plan: PathBuf,
+        /// Describe each group, however many there are
+        #[arg(long)]
+        all: bool,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub fn run(Recover { step, target, losses, yes }: Recover) -> Outcome<()> {
+    match (step, target) {
+        (Some(Step::Inventory(target)), _) => {
+            // Close the node before printing: a closed pipe would leave its temporary files.
+            let inventory = open_for_reading(&target)?.inventory()?;
+            print!("{}", inventory.encode());
+            Ok(())
+        }
+        (Some(Step::Plan { losses, inventories }), _) => {
+            let inventories = inventories.iter().map(|path| read(path, Inventory::decode));
+            let plan = stopped::plan(&inventories.collect::<Outcome<Vec<_>>>()?, &losses.lost)?;
+            eprintln!("{}", described(&plan, losses.all));
+            print!("{}", plan.encode());
+            Ok(())
+        }
+        (Some(Step::Apply { target, plan, all, yes }), _) => {
+            // Read it before root becomes the user of the node.
+            let plan = read(&plan, Plan::decode)?;
+            apply(open(&target)?, &plan, &target, all, yes)
+        }
+        (None, Some(target)) => {
+            let node = open(&target)?;
+            let plan = match node.unfinished_plan()? {
+                Some(plan) => {
+                    explain(target.json, "an earlier recovery was interrupted: this finishes it");
+                    plan
+                }
+                None => stopped::plan(&[node.inventory()?], &losses.lost)?,
+            };
+            apply(node, &plan, &target, losses.all, yes)
+        }
+        (None, None) => Err("name the data directory of the node with --directory".into()),
+    }
+}
+
+fn apply(
+    mut node: StoppedNode,
+    plan: &Plan,
+    target: &StoppedTarget,
+    all: bool,
+    yes: bool,
+) -> Outcome<()> {
+    let (node_id, say) = (node.identity().node_id, |line: &str| explain(target.json, line));
+    if node.needs(plan)? {
+        say(&described(plan, all));
+        if let Some(mark) = node.mark()? {
+            say(&format!(
+                "! The directory is marked: {mark}. It may lack acknowledged writes, and whole \
+                 groups. If any node that it was in a group with still serves, do not continue."
+            ));
+        }
+        say("Continue only if no lost node can start with its directory: two groups would serve.");
+        if !yes && !confirm("recover")? {
+            node.close()?;
+            return Err("nothing was changed".into());
+        }
+    }
+    let is_new = node.apply(plan)?;
+    node.close()?;
+    let next = match plan.nodes.len() {
+        1 => "start it",
+        _ => "start the surviving nodes once all of them have",
+    };
+    let when = if is_new { "" } else { " already" };
+    say(&format!("node {node_id} has{when} applied the plan: {next}"));
+    if target.json {
+        let plan = plan.id.to_string();
+        println!("{}", json!({ "node_id": node_id, "plan": plan, "changed": is_new }));
+    }
+    Ok(())
+}
+
+fn described(plan: &Plan, all: bool) -> String {
+    let text = if all { format!("{plan:#}") } else { plan.to_string() };
+    text.trim_end().to_string()
+}
+
+/// Decodes a file, and names it in any error.
+fn read<T>(path: &Path, decode: fn(&str) -> libraft::Result<T>) -> Outcome<T> {
+    let bytes = std::fs::read(path)
+        .map_err(|error| libraft::Error::from_io("read", path.display(), &error))?;
+    decode(&String::from_utf8_lossy(&bytes)).map_err(|mut error| {
+        error.message = format!("{}: {}", path.display(), error.message);
+        error.into()
+    })
+}

@@ -1,0 +1,267 @@
+//! `raftctl restore --all`, and the groups of a catalog. What is due follows from the catalog, the
+//! archive and the groups that wait, so a command that is repeated does what is left.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+use libraft::catalog::{Fate, GroupSpec, Request, Selection};
+use libraft::{control, ProblemKind};
+use serde_json::{json, Value};
+
+use super::{age_of, confirm_old_cluster_is_gone};
+use crate::arguments::{GroupTarget, Target};
+use crate::ask::{ask, each_group, session, whole_status, NodeError};
+use crate::catalog::{short_data, Catalog};
+use crate::failure::Verdict;
+use crate::status::groups;
+use crate::text::{explain, listed, number, shown, size, some_of, table, text, utc};
+use crate::Outcome;
+
+/// How many groups are restored at a time.
+const CONCURRENCY: usize = 64;
+
+/// What a restore does, and what it leaves.
+#[derive(Default)]
+struct Plan {
+    due: Vec<Due>,
+    existing: Vec<u64>,
+    only_later: Vec<u64>,
+    /// No catalog has created these, and they do not run on this node.
+    elsewhere: Vec<u64>,
+    failures: BTreeMap<u64, String>,
+}
+
+/// A group that is to be restored.
+struct Due {
+    group_id: u64,
+    /// Null if an earlier restore has chosen it.
+    backup: Value,
+    /// `None` for a group that the program has started itself.
+    request: Option<Request>,
+    members: Vec<u64>,
+    data: String,
+}
+
+/// Restores all groups of the catalog, if there is one, and those that wait on this node.
+pub fn all(target: &Target, before_seconds: Option<u64>, yes: bool) -> Outcome<()> {
+    let catalog = Catalog::find(&target.directory)?;
+    let mut plan = match &catalog {
+        Some(catalog) => Plan::of(catalog, Selection::Newest { group_id: None, before_seconds })?,
+        None => Plan::default(),
+    };
+    let node = whole_status(&target.directory)?;
+    let runs = |id: &u64| groups(&node).iter().any(|group| group["status"]["group_id"] == *id);
+    plan.elsewhere.retain(|group_id| !runs(group_id));
+    let problems = node["health"]["problems"].as_array().into_iter().flatten();
+    for problem in problems.filter(|it| it["kind"] == json!(ProblemKind::AwaitsRestore)) {
+        let group_id = number(&problem["group_id"]);
+        plan.only_later.retain(|other| *other != group_id);
+        let find = control::Request::Restorable { group_id, backup: None, before_seconds };
+        match ask(&target.directory, find) {
+            Ok(backup) => plan.due.push(Due::of_program(group_id, backup)),
+            Err(error) => drop(plan.failures.insert(group_id, error.to_string())),
+        }
+    }
+    plan.run(target, catalog.as_ref(), yes)
+}
+
+/// The catalog and the id, unless the target is a group that the program has started itself.
+pub fn in_catalog(group: &GroupTarget) -> Outcome<Option<(Catalog, u64)>> {
+    let directory = &group.target.directory;
+    let Some(catalog) = Catalog::find(directory)? else { return Ok(None) };
+    let group_id = group
+        .group
+        .ok_or("this node has a catalog: name a group with --group, or restore --all")?;
+    for running in each_group(directory)? {
+        let running = running?;
+        if running["status"]["group_id"] == group_id && number(&running["generation"]) == 0 {
+            return Ok(None);
+        }
+    }
+    Ok(Some((catalog, group_id)))
+}
+
+/// Restores the group that `selection` names.
+pub fn one(target: &Target, catalog: &Catalog, selection: Selection, yes: bool) -> Outcome<()> {
+    let plan = Plan::of(catalog, selection)?;
+    let why = match () {
+        () if !plan.due.is_empty() || !plan.failures.is_empty() => {
+            return plan.run(target, Some(catalog), yes)
+        }
+        () if !plan.existing.is_empty() => "the group exists, and is left as it is",
+        () if !plan.only_later.is_empty() => "all backups of the group are later than that",
+        () if !plan.elsewhere.is_empty() => {
+            "it is not of the catalog: use one of its initial members"
+        }
+        () => "the group has no backup, or was deleted: --backup takes any of `backups list`",
+    };
+    Err(why.into())
+}
+
+/// The request that creates a group as its newest backup describes it, but without the state.
+pub fn empty_group(catalog: &Catalog, group_id: u64) -> Outcome<Request> {
+    let newest = Selection::Newest { group_id: Some(group_id), before_seconds: None };
+    let spec = match catalog.plan_restore(newest)?.pop() {
+        Some((_, Fate::Restore(spec, backup))) => GroupSpec {
+            backup: String::new(),
+            data: backup.data,
+            machine_version: backup.machine_version,
+            ..spec
+        },
+        Some((_, Fate::Exists | Fate::Begun(_))) => {
+            return Err(format!("group {group_id} exists, and is left as it is").into())
+        }
+        _ => {
+            let why = format!("no usable backup describes group {group_id}");
+            return Err(format!("{why}: use `raftctl create --empty`").into());
+        }
+    };
+    Ok(Request::StartEmpty(spec))
+}
+
+impl Due {
+    fn of_program(group_id: u64, backup: Value) -> Due {
+        Due { group_id, backup, request: None, members: Vec::new(), data: String::new() }
+    }
+
+    fn of_catalog(spec: GroupSpec, backup: Value, request: fn(GroupSpec) -> Request) -> Due {
+        let (group_id, members) = (spec.group_id, spec.members.clone());
+        Due { members, request: Some(request(spec)), ..Due::of_program(group_id, backup) }
+    }
+
+    fn row(&self) -> Vec<String> {
+        let made_at = number(&self.backup["made_at_seconds"]);
+        let [made, age, size] = match self.backup.is_null() {
+            true => ["already begun", "-", "-"].map(str::to_string),
+            false => [utc(made_at), age_of(made_at), size(number(&self.backup["bytes"]))],
+        };
+        vec![self.group_id.to_string(), made, age, size, listed(&self.members), self.data.clone()]
+    }
+
+    fn gets_fewer_voters(&self) -> bool {
+        self.request.is_some() && (self.members.len() as u64) < number(&self.backup["voters"])
+    }
+
+    /// Returns when the group serves.
+    fn restore(&self, target: &Target, catalog: Option<&Catalog>) -> Outcome<()> {
+        if let Some((request, catalog)) = self.request.as_ref().zip(catalog) {
+            return catalog.call(request).map(drop);
+        }
+        let (group_id, backup) = (self.group_id, Some(text(&self.backup["name"]).to_string()));
+        let begun = session(&target.directory)?.ask(control::Request::Begin { group_id, backup });
+        Ok(begun.map(drop).map_err(NodeError)?)
+    }
+}
+
+impl Plan {
+    fn of(catalog: &Catalog, selection: Selection) -> Outcome<Plan> {
+        let request = match selection {
+            Selection::Named { .. } => Request::Create,
+            Selection::Newest { .. } => Request::Restore,
+        };
+        let mut plan = Plan::default();
+        for (group_id, fate) in catalog.plan_restore(selection)? {
+            match fate {
+                Fate::Restore(spec, backup) => {
+                    let data = short_data(&backup.data);
+                    plan.due.push(Due { data, ..Due::of_catalog(spec, json!(backup), request) });
+                }
+                Fate::Begun(spec) => {
+                    plan.due.push(Due::of_catalog(spec, Value::Null, Request::Restore));
+                }
+                Fate::Exists => plan.existing.push(group_id),
+                Fate::NoBackup => {}
+                Fate::OnlyLater => plan.only_later.push(group_id),
+                Fate::Ordinary => plan.elsewhere.push(group_id),
+                Fate::Fails(error) => drop(plan.failures.insert(group_id, shown(&error.message))),
+            }
+        }
+        Ok(plan)
+    }
+
+    fn run(mut self, target: &Target, catalog: Option<&Catalog>, yes: bool) -> Outcome<()> {
+        self.describe(|line| explain(target.json, line));
+        if !self.due.is_empty() {
+            confirm_old_cluster_is_gone(target, yes, "restore")?;
+        }
+        let restored = self.carry_out(target, catalog)?;
+        let Plan { existing, only_later, elsewhere, failures, .. } = self;
+        match target.json {
+            true => {
+                let failed =
+                    failures.iter().map(|(id, why)| json!({ "group_id": id, "message": why }));
+                let summary = json!({
+                    "restored": restored,
+                    "existing": existing,
+                    "only_later": only_later,
+                    "elsewhere": elsewhere,
+                    "failed": Vec::from_iter(failed),
+                });
+                println!("{summary}");
+            }
+            false if restored.len() == 1 => println!("1 group is restored, and serves"),
+            false if restored.is_empty() => println!("no group was restored"),
+            false => println!("{} groups are restored, and serve", restored.len()),
+        }
+        if failures.is_empty() {
+            return Ok(());
+        }
+        let failed = some_of(&Vec::from_iter(failures.into_keys()));
+        let advice = "Repair the cause and repeat the command, or choose an older backup with \
+                      --group and --before";
+        Err(Verdict(format!("the groups {failed} are not restored. {advice}")).into())
+    }
+
+    fn describe(&self, say: impl Fn(&str)) {
+        if !self.due.is_empty() {
+            let header = ["GROUP", "BACKUP (UTC)", "AGE", "SIZE", "VOTERS", "DATA"];
+            let mut rows = vec![header.map(str::to_string).to_vec()];
+            rows.extend(self.due.iter().map(Due::row));
+            say(&table(&rows));
+            say("These groups begin with their backups. Whatever was written later is lost.");
+        }
+        let fewer = self.due.iter().filter(|due| due.gets_fewer_voters());
+        let fewer: Vec<u64> = fewer.map(|due| due.group_id).collect();
+        let remarks = [
+            (&fewer, "Fewer voters than before, since the catalog has no more nodes"),
+            (&self.existing, "Left as they are, since they exist"),
+            (&self.only_later, "Left out, since all their backups are later"),
+            (&self.elsewhere, "Not of the catalog, so repeat this on their initial members"),
+        ];
+        for (ids, remark) in remarks.into_iter().filter(|(ids, _)| !ids.is_empty()) {
+            say(&format!("{remark}: {}.", some_of(ids)));
+        }
+        for (group_id, why) in &self.failures {
+            say(&format!("Group {group_id} cannot be restored: {why}."));
+        }
+    }
+
+    /// Returns the groups that serve now. One that fails stops no other.
+    fn carry_out(&mut self, target: &Target, catalog: Option<&Catalog>) -> Outcome<Vec<u64>> {
+        let (next, count) = (AtomicUsize::new(0), self.due.len());
+        let results = Mutex::new(BTreeMap::new());
+        let work = || {
+            while let Some(due) = self.due.get(next.fetch_add(1, Ordering::Relaxed)) {
+                let failure = due.restore(target, catalog).err().map(|error| error.to_string());
+                let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
+                let end = failure.as_deref().unwrap_or("restored");
+                eprintln!("[{}/{count}] group {}: {end}", results.len() + 1, due.group_id);
+                results.insert(due.group_id, failure);
+            }
+        };
+        thread::scope(|scope| {
+            let spawn = |_| thread::Builder::new().spawn_scoped(scope, work).map(drop);
+            (0..CONCURRENCY.min(count)).try_for_each(spawn)
+        })?;
+        let mut restored = Vec::new();
+        for (group_id, failure) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
+            match failure {
+                None => restored.push(group_id),
+                Some(why) => drop(self.failures.insert(group_id, why)),
+            }
+        }
+        Ok(restored)
+    }
+}

@@ -1,0 +1,140 @@
+//! `raftctl restore` and `start-empty`: tell a group that waits beside its backups how to begin.
+
+mod many;
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use clap::Args;
+use libraft::catalog::Selection;
+use libraft::control::{GroupCommand, Request};
+use serde_json::{json, Value};
+
+use crate::arguments::{GroupTarget, Target};
+use crate::ask::{ask, ask_leader, group_id, session, NodeError};
+use crate::text::{age, confirm, explain, number, parse_utc, size, text, utc};
+use crate::Outcome;
+
+/// How often the node is asked what the group waits for.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Args)]
+pub struct Restore {
+    #[command(flatten)]
+    pub group: GroupTarget,
+    /// All groups of the catalog that were not deleted, and all that wait on this node
+    #[arg(long, conflicts_with_all = ["group", "backup"])]
+    pub all: bool,
+    /// The name of the backup; by default the newest
+    #[arg(long, value_name = "NAME")]
+    pub backup: Option<String>,
+    /// Use the newest backup up to this time, in UTC: "2027-01-31 23:59:59"
+    #[arg(long, value_name = "TIME", value_parser = parse_utc, conflicts_with = "backup")]
+    pub before: Option<u64>,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub yes: bool,
+}
+
+pub fn restore(restore: &Restore) -> Outcome<()> {
+    let Restore { group, all, backup, before, yes } = restore;
+    if *all {
+        return many::all(&group.target, *before, *yes);
+    }
+    if let Some((catalog, group_id)) = many::in_catalog(group)? {
+        let selection = match backup.clone() {
+            Some(backup) => Selection::Named { group_id, backup },
+            None => Selection::Newest { group_id: Some(group_id), before_seconds: *before },
+        };
+        return many::one(&group.target, &catalog, selection, *yes);
+    }
+    let (target, group_id) = (&group.target, unformed_group(group)?);
+    let find = Request::Restorable { group_id, backup: backup.clone(), before_seconds: *before };
+    let backup = ask(&target.directory, find)?;
+    let name = text(&backup["name"]);
+    explain(target.json, &format!("Group {group_id} will begin with {name}:"));
+    explain(target.json, &format!("{}. Whatever was written later is lost.", describe(&backup)));
+    confirm_old_cluster_is_gone(target, *yes, "restore")?;
+    begin(target, group_id, Some(name.to_string()))?;
+    match target.json {
+        true => println!("{backup}"),
+        false => println!("group {group_id} is restored, and serves"),
+    }
+    Ok(())
+}
+
+pub fn start_empty(group: &GroupTarget, yes: bool) -> Outcome<()> {
+    let (target, in_catalog) = (&group.target, many::in_catalog(group)?);
+    let (group_id, creation) = match in_catalog {
+        Some((catalog, id)) => (id, Some((many::empty_group(&catalog, id)?, catalog))),
+        None => (unformed_group(group)?, None),
+    };
+    let consequence = "Its backups stay in the archive, but will no longer be the newest";
+    explain(target.json, &format!("Group {group_id} will begin without any data. {consequence}."));
+    confirm_old_cluster_is_gone(target, yes, "empty")?;
+    match creation {
+        Some((request, catalog)) => drop(catalog.call(&request)?),
+        None => begin(target, group_id, None)?,
+    }
+    match target.json {
+        true => println!("{}", json!({ "group_id": group_id })),
+        false => println!("group {group_id} has begun empty, and serves"),
+    }
+    Ok(())
+}
+
+/// Spares the operator a confirmation. The node refuses a group that exists in any case.
+fn unformed_group(group: &GroupTarget) -> Outcome<u64> {
+    let group_id = group_id(group)?;
+    let view = ask_leader(&group.target.directory, group_id, GroupCommand::View)?;
+    match number(&view["status"]["term"]) {
+        0 => Ok(group_id),
+        _ => Err(format!("group {group_id} exists, and is left as it is").into()),
+    }
+}
+
+/// How long ago a Unix time was.
+fn age_of(seconds: u64) -> String {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
+    age(now.saturating_sub(seconds))
+}
+
+/// The size and the age of a backup.
+fn describe(backup: &Value) -> String {
+    let made_at = number(&backup["made_at_seconds"]);
+    let age = age_of(made_at);
+    let (size, index) = (size(number(&backup["bytes"])), &backup["index"]);
+    format!("{size} at index {index}, made {} UTC, {age} ago", utc(made_at))
+}
+
+/// Fails unless the operator types `word`, or has given `--yes`.
+fn confirm_old_cluster_is_gone(target: &Target, yes: bool, word: &str) -> Outcome<()> {
+    if yes {
+        return Ok(());
+    }
+    let warning = "Make sure that the old cluster does not run, and can never start again: two \
+                   groups with one id would both acknowledge writes.";
+    explain(target.json, warning);
+    confirm(word)?.then_some(()).ok_or_else(|| "nothing was changed".into())
+}
+
+/// Gives the answer, and shows what the group waits for until it serves.
+fn begin(target: &Target, group_id: u64, backup: Option<String>) -> Outcome<()> {
+    let (session, (sender, result)) = (session(&target.directory)?, mpsc::channel());
+    let request = Request::Begin { group_id, backup };
+    std::thread::Builder::new().spawn(move || drop(sender.send(session.ask(request))))?;
+    let mut shown = String::new();
+    loop {
+        match result.recv_timeout(PROGRESS_INTERVAL) {
+            Err(RecvTimeoutError::Timeout) => {}
+            ended => return Ok(ended?.map(drop).map_err(NodeError)?),
+        }
+        let node = ask(&target.directory, Request::Node)?;
+        let mut problems = node["health"]["problems"].as_array().into_iter().flatten();
+        let problem = problems.find(|problem| problem["group_id"] == group_id);
+        if let Some(message) = problem.map(|it| text(&it["message"])).filter(|it| *it != shown) {
+            explain(target.json, message);
+            shown = message.to_string();
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! `raftctl restore` and `start-empty`, after a store has lost all of its disks.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use libraft::snapshot::DirectoryStorage;
+use libraft::{Backup, Code, Error, GroupOptions, Node, NodeOptions, ProblemKind, Storage, Store};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A program whose options never change.
+struct Site {
+    folder: PathBuf,
+    options: GroupOptions,
+    members: Vec<(Node, Store)>,
+}
+
+impl Site {
+    fn new(name: &str) -> Site {
+        let name = format!("restore-{name}-{}", std::process::id());
+        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+        let mut site = Site { folder, options: GroupOptions::new(7), members: Vec::new() };
+        site.options.backup_to = Some(site.archive("archive"));
+        site
+    }
+
+    fn archive(&self, name: &str) -> Arc<dyn Storage> {
+        Arc::new(DirectoryStorage::at(self.folder.join(name)).unwrap())
+    }
+
+    fn directory(&self, node_id: u64) -> PathBuf {
+        self.folder.join(format!("node-{node_id}"))
+    }
+
+    fn close(&mut self) {
+        self.members.drain(..).for_each(|(node, _store)| node.close().wait().unwrap());
+    }
+
+    fn start(&mut self, cluster: &str, count: u64) {
+        self.close();
+        let open = |id| Node::open(NodeOptions::new(cluster, id, self.directory(id))).unwrap();
+        let nodes: Vec<Node> = (1..=count).map(open).collect();
+        let members = (1..).zip(nodes.iter().map(|node| node.status().unwrap().address));
+        let options = self.options.clone().with_initial_members(members);
+        for node in nodes {
+            let store = Store::start(&node, options.clone()).unwrap();
+            self.members.push((node, store));
+        }
+    }
+
+    fn start_on_new_disks(&mut self, cluster: &str, count: u64) {
+        self.close();
+        (1..=3).for_each(|node_id| drop(std::fs::remove_dir_all(self.directory(node_id))));
+        self.start(cluster, count);
+    }
+
+    fn store(&self) -> &Store {
+        let store = &self.members[0].1;
+        store.wait_ready(TIMEOUT).wait().unwrap();
+        store
+    }
+
+    fn back_up(&self, value: &str) -> Backup {
+        self.store().put("key", value).wait().unwrap();
+        let archive = self.options.backup_to.clone().unwrap();
+        self.store().group().unwrap().backup(archive).wait().unwrap()
+    }
+
+    fn value(&self) -> Option<String> {
+        let item = self.store().get("key").wait().unwrap();
+        item.map(|item| String::from_utf8_lossy(&item.value).into_owned())
+    }
+
+    fn await_problem(&self, kind: ProblemKind) {
+        let deadline = Instant::now() + TIMEOUT;
+        for (node, _) in &self.members {
+            while !node.health().unwrap().problems.iter().any(|problem| problem.kind == kind) {
+                assert!(Instant::now() < deadline, "{:?}", node.health());
+                std::thread::sleep(Duration::from_millis(20));
+            }
+            assert!(!node.health().unwrap().ready);
+        }
+    }
+
+    /// Runs `raftctl` on the last node, without input.
+    fn expect(&self, arguments: &[&str], succeeds: bool, part: &str) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+        command.args(arguments).args(["--timeout", "60"]).stdin(Stdio::null());
+        command.env("LIBRAFT_DIRECTORY", self.directory(self.members.len() as u64));
+        let output = command.output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.success() == succeeds && text.contains(part), "{text}");
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.members.drain(..).for_each(|(node, _store)| drop(node.close().wait()));
+        let _ = std::fs::remove_dir_all(&self.folder);
+    }
+}
+
+#[test]
+fn a_store_on_new_disks_waits_until_one_command_restores_it_or_lets_it_begin_empty() {
+    let mut site = Site::new("one");
+    site.start("shop", 1);
+    let older = site.back_up("older");
+    site.back_up("newest");
+    site.expect(&["restore", "--yes"], false, "group 7 exists");
+
+    site.start_on_new_disks("shop", 3);
+    site.await_problem(ProblemKind::AwaitsRestore);
+    let error = site.members[0].1.wait_ready(Duration::from_millis(500)).wait().unwrap_err();
+    for command in ["`raftctl restore --group 7`", "`raftctl start-empty --group 7`"] {
+        assert!(error.message.contains(command), "{error}");
+    }
+    site.expect(&["restore"], false, "the old cluster does not run");
+    site.expect(&["start-empty"], false, "nothing was changed");
+    site.expect(&["restore", "--yes", "--before", "2001-01-01 00:00"], false, "has no backup");
+    site.expect(&["restore", "--yes", "--backup", "../identity"], false, "backup");
+    site.expect(&["restore", "--yes"], true, " ago");
+    assert_eq!(site.value().as_deref(), Some("newest"));
+    site.expect(&["start-empty", "--yes"], false, "group 7 exists");
+
+    site.start_on_new_disks("shop", 1);
+    site.expect(&["restore", "--yes", "--backup", &older.name], true, "is restored");
+    assert_eq!(site.value().as_deref(), Some("older"));
+
+    site.start_on_new_disks("shop", 3);
+    site.expect(&["start-empty", "--yes"], true, "has begun empty");
+    assert_eq!(site.value(), None);
+
+    // The answer went with the disks.
+    site.start_on_new_disks("shop", 1);
+    site.await_problem(ProblemKind::AwaitsRestore);
+}
+
+/// The files below `folder` that contain `text`.
+fn files_with(folder: &Path, text: &[u8]) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let found = paths.flat_map(|path| match std::fs::read(&path) {
+        Ok(content) => {
+            Vec::from_iter(content.windows(text.len()).any(|it| it == text).then_some(path))
+        }
+        Err(_) => files_with(&path, text),
+    });
+    found.collect()
+}
+
+#[test]
+fn a_foreign_or_damaged_backup_is_reported_and_another_can_be_chosen() {
+    let mut site = Site::new("damage");
+    site.start("shop", 1);
+    let intact = site.back_up("intact");
+    site.back_up("doomed");
+
+    site.start_on_new_disks("another", 1);
+    site.await_problem(ProblemKind::AwaitsRestore);
+    site.expect(&["restore", "--yes"], false, "belongs to another cluster");
+
+    let blocks = files_with(&site.folder.join("archive"), b"doomed");
+    blocks.iter().for_each(|block| std::fs::write(block, "rubbish").unwrap());
+    site.start_on_new_disks("shop", 3);
+    site.expect(&["restore", "--yes"], false, "is damaged");
+    site.await_problem(ProblemKind::BackupUnavailable);
+    site.expect(&["restore", "--yes", "--backup", &intact.name], true, "is restored");
+    assert_eq!(site.value().as_deref(), Some("intact"));
+}
+
+#[test]
+fn restore_from_does_not_bypass_the_backups_that_were_made_since() {
+    let mut site = Site::new("bypass");
+    site.start("old", 1);
+    site.back_up("migrated");
+    site.options.restore_from = site.options.backup_to.replace(site.archive("later"));
+    site.start_on_new_disks("shop", 1);
+    assert_eq!(site.value().as_deref(), Some("migrated"));
+    site.back_up("since");
+
+    site.start_on_new_disks("shop", 1);
+    site.await_problem(ProblemKind::AwaitsRestore);
+    site.expect(&["restore", "--yes"], true, "is restored");
+    assert_eq!(site.value().as_deref(), Some("since"));
+}
+
+/// An archive that keeps nothing, and cannot be listed while the flag is set.
+struct Unreliable(AtomicBool);
+
+impl Storage for Unreliable {
+    fn put(&self, _: &str, _: &[u8]) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn get(&self, _: &str, _: &mut Vec<u8>) -> Result<bool, Error> {
+        Ok(false)
+    }
+
+    fn remove(&self, _: &str) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn list(&self, _: &str) -> Result<Vec<String>, Error> {
+        match self.0.load(Ordering::Relaxed) {
+            true => Err(Error::rejected(Code::Io, "503 Service Unavailable")),
+            false => Ok(Vec::new()),
+        }
+    }
+
+    fn sync(&self) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+#[test]
+fn an_archive_that_cannot_be_read_delays_a_new_group_but_not_one_that_exists() {
+    let (mut site, archive) = (Site::new("outage"), Arc::new(Unreliable(true.into())));
+    site.options.backup_to = Some(archive.clone());
+    site.start("shop", 1);
+    site.await_problem(ProblemKind::BackupUnavailable);
+    site.expect(&["health"], false, "503 Service Unavailable");
+    archive.0.store(false, Ordering::Relaxed);
+    site.store().put("key", "kept").wait().unwrap();
+
+    archive.0.store(true, Ordering::Relaxed);
+    site.start("shop", 1);
+    assert_eq!(site.value().as_deref(), Some("kept"));
+
+    site.start_on_new_disks("shop", 3);
+    site.await_problem(ProblemKind::BackupUnavailable);
+    site.expect(&["start-empty", "--yes"], true, "has begun empty");
+}

@@ -1,0 +1,82 @@
+//! What a folder of an archive holds, by the names of its objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::names::{resembles_manifest, Chain, Object, Place};
+use crate::snapshot::block::BlockHash;
+use crate::snapshot::Block;
+use crate::types::charter::Generation;
+
+/// The objects of one group id, or of one of its folders.
+#[derive(Default)]
+pub(crate) struct Listing {
+    places: BTreeSet<Place>,
+    /// Every chain, even one that has only manifests or only blocks.
+    chains: BTreeMap<Chain, BTreeSet<BlockHash>>,
+    /// The highest generation that is noted as deleted.
+    deleted: Generation,
+    /// The names that an archive does not use.
+    strays: Vec<String>,
+}
+
+impl Listing {
+    pub(super) fn add(&mut self, name: String) {
+        match Object::parse(&name) {
+            Some(Object::Manifest(place)) => {
+                self.chains.entry(place.chain).or_default();
+                self.places.insert(place);
+            }
+            Some(Object::Block(chain, hash)) => {
+                self.chains.entry(chain).or_default().insert(hash);
+            }
+            Some(Object::Deletion(_, generation)) => self.deleted = self.deleted.max(generation),
+            None => self.strays.push(name),
+        }
+    }
+
+    /// All backups, oldest first.
+    pub(crate) fn places(&self) -> impl DoubleEndedIterator<Item = Place> + '_ {
+        self.places.iter().copied()
+    }
+
+    /// Those that are not of a deleted generation.
+    pub(super) fn undeleted(&self) -> impl DoubleEndedIterator<Item = Place> + '_ {
+        self.places().filter(|place| !self.is_deleted(place.chain.generation()))
+    }
+
+    pub(super) fn newest(&self) -> Option<Place> {
+        self.undeleted().next_back()
+    }
+
+    /// All chains, oldest first.
+    pub(super) fn chains(&self) -> impl DoubleEndedIterator<Item = Chain> + '_ {
+        self.chains.keys().copied()
+    }
+
+    pub(super) fn blocks(&self, chain: Chain) -> impl Iterator<Item = BlockHash> + '_ {
+        self.chains.get(&chain).into_iter().flatten().copied()
+    }
+
+    pub(super) fn has_blocks(&self, chain: Chain, blocks: &[Block]) -> bool {
+        let present = self.chains.get(&chain);
+        blocks.iter().all(|block| present.is_some_and(|it| it.contains(&block.hash)))
+    }
+
+    /// Generation 0 is that of the groups without a catalog, which nobody notes as deleted.
+    pub(super) fn is_deleted(&self, generation: Generation) -> bool {
+        (1..=self.deleted).contains(&generation)
+    }
+
+    pub(super) fn generation_max(&self) -> Generation {
+        self.chains().map(|chain| chain.generation()).fold(self.deleted, Generation::max)
+    }
+
+    pub(super) fn strays(&self) -> &[String] {
+        &self.strays
+    }
+
+    /// A manifest that has lost its name. It may be that of the newest backup.
+    pub(super) fn misnamed(&self) -> Option<&String> {
+        self.strays.iter().find(|name| resembles_manifest(name))
+    }
+}

@@ -1,0 +1,167 @@
+//! The catalog's `backup_to`, which is the archive of its groups.
+//!
+//! The catalog has no backup of its own: each backup describes its group, and the archive has a
+//! note of each deletion. A deletion stays in the catalog's state until that note is stored.
+
+use std::sync::Arc;
+
+use super::agent::{Agent, Duty};
+use super::state::Command;
+use crate::backup::{Archive, Backup};
+use crate::os::memory::Buffer;
+use crate::runtime::Lane;
+use crate::types::charter::{Generation, GENERATION_MAX};
+use crate::{Code, Error, GroupId, Pending, ProblemKind, Result, Role};
+
+/// No clock and no archive may claim a higher generation, or they could use all of them up.
+pub const CLOCK_GENERATION_MAX: Generation = GENERATION_MAX / 2;
+const ARCHIVE_GENERATION_MAX: Generation = GENERATION_MAX / 4 * 3;
+
+/// What the archive has of a group id.
+#[derive(Default)]
+pub struct Past {
+    /// The highest one of a backup or a deletion.
+    pub generation: Generation,
+    /// Whether it has backups of a group that was not deleted.
+    pub has_backups: bool,
+}
+
+impl Agent {
+    /// Runs `work` on a thread that may block.
+    ///
+    /// **Errors**: those of `work`; `InvalidArgument` if the catalog has no `backup_to`.
+    pub fn with_archive<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(Archive<'_>) -> Result<T> + Send + 'static,
+    ) -> Pending<'static, T> {
+        self.in_lane(Lane::Catalog, work)
+    }
+
+    fn in_lane<T: Send + 'static>(
+        &self,
+        lane: Lane,
+        work: impl FnOnce(Archive<'_>) -> Result<T> + Send + 'static,
+    ) -> Pending<'static, T> {
+        let storage = self.archive.clone();
+        self.scheduler.spawn_in(lane, move || {
+            let message = "the catalog has no archive: give its options `backup_to`";
+            let storage = storage.ok_or(Error::rejected(Code::InvalidArgument, message))?;
+            work(Archive::new(&*storage))
+        })
+    }
+
+    /// The generation up to which an id was deleted, if the archive may not know that yet; else 0.
+    /// Ask before you read the archive, or the deletion could be missed in both places.
+    pub fn unnoted_deletion(&self, group_id: GroupId) -> Generation {
+        self.applied.state().deletion(group_id).unwrap_or(0)
+    }
+
+    /// **Errors**: those of the archive; `Timeout`.
+    pub async fn past_of(&self, group_id: GroupId) -> Result<Past> {
+        if self.archive.is_none() {
+            return Ok(Past::default());
+        }
+        let deleted = self.unnoted_deletion(group_id);
+        let reading = self.with_archive(move |archive| {
+            let generation = archive.generation_max(group_id)?;
+            if generation > ARCHIVE_GENERATION_MAX {
+                let message = format!("it names the impossible generation {generation}");
+                return Err(Error::rejected(Code::Corrupted, message));
+            }
+            let is_deleted = deleted != 0 && deleted >= generation;
+            Ok(Past { generation, has_backups: !is_deleted && archive.has_backups(group_id)? })
+        });
+        self.in_time(reading).await.map_err(|error| {
+            error.prefixed(&format!(
+                "group {group_id} is not created while `backup_to` cannot be read, since that may \
+                 have backups of it"
+            ))
+        })
+    }
+
+    /// Reads all of a backup. A group that began with a damaged one could only be deleted.
+    ///
+    /// **Errors**: `NotFound`, `Corrupted`, `WrongIdentity`, and those of the archive.
+    pub async fn verified(&self, name: &str) -> Result<Backup> {
+        let (name, applied) = (name.to_string(), self.applied.clone());
+        let cluster = self.node.identity().cluster.clone();
+        let verifying = self.in_lane(Lane::Verification, move |archive| {
+            let backup = of_cluster(archive.describe(&name)?, &cluster)?;
+            let (manifest, mut content) = (archive.read_manifest(&name)?, Buffer::default());
+            for block in manifest.snapshot.blocks.iter() {
+                if applied.ended.is_set() {
+                    return Err(Error::rejected(Code::Stopped, "the catalog has ended"));
+                }
+                archive.read_block(&manifest, block, &mut content)?;
+            }
+            Ok(backup)
+        });
+        verifying.await
+    }
+
+    /// Stores the note of an id's deletion, if one is due.
+    pub async fn note_deletion(&self, group_id: GroupId) -> Result<()> {
+        let Some(generation) = self.applied.state().deletion(group_id) else { return Ok(()) };
+        if self.archive.is_some() {
+            let noting = self.with_archive(move |it| it.note_deletion(group_id, generation));
+            self.in_time(noting).await?;
+        }
+        self.propose(Command::Noted { group_id, generation }).await.map(drop)
+    }
+
+    async fn in_time<T: Send + 'static>(&self, call: Pending<'static, T>) -> Result<T> {
+        let answer = self.deadline().limit(Box::pin(async { call.await })).await?;
+        answer
+            .unwrap_or_else(|| Err(Error::rejected(Code::Timeout, "the archive has not answered")))
+    }
+}
+
+/// **Errors**: `WrongIdentity` for a backup of another cluster.
+pub fn of_cluster(backup: Backup, cluster: &str) -> Result<Backup> {
+    if backup.cluster == cluster {
+        return Ok(backup);
+    }
+    let message = format!(
+        "the backup {} belongs to the cluster '{}', and this is '{cluster}'",
+        backup.name, backup.cluster
+    );
+    Err(Error::rejected(Code::WrongIdentity, message))
+}
+
+/// Makes sure that the catalog's leader notes the deletions whose callers have not.
+pub fn begin_noting(agent: &Arc<Agent>) {
+    agent.attend(Duty::NoteDeletions, agent.group.group_id(), |agent, _| {
+        let is_due = agent.applied.state().deletions().next().is_some();
+        is_due.then_some(async move { note_all(&agent).await.map(|()| true) })
+    });
+}
+
+async fn note_all(agent: &Agent) -> Result<()> {
+    let due: Vec<GroupId> = agent.applied.state().deletions().collect();
+    // The first attempt is the caller's.
+    agent.scheduler.sleep(agent.node.options().election_timeout()).await?;
+    if agent.group.status()?.role != Role::Leader {
+        agent.work.lock().unnoted = None;
+        return Ok(());
+    }
+    for group_id in due {
+        let noted = agent.note_deletion(group_id).await;
+        let unnoted = &mut agent.work.lock().unnoted;
+        let earlier = unnoted.take();
+        if let Err(error) = noted {
+            let detail = format!(
+                "the deletion of group {group_id} is not noted in `backup_to` yet, so a restore \
+                 would bring it back: {}",
+                error.message
+            );
+            let since = earlier.map(|it| it.since_seconds).unwrap_or_else(|| {
+                tracing::warn!(group = agent.group.group_id(), "{detail}");
+                agent.scheduler.unix_time().as_secs()
+            });
+            let problem = ProblemKind::BackupsFail.with(detail);
+            *unnoted = Some(problem.of_group(agent.group.group_id()).since(since));
+            return Err(error);
+        }
+    }
+    Ok(())
+}

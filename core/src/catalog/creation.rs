@@ -1,0 +1,187 @@
+//! Creates a group. Its beginning, empty or one exact backup, is in its charter, so its founders
+//! cannot differ. No group begins empty beside backups of its id, unless an operator says so.
+
+use std::sync::OnceLock;
+
+use super::agent::{Agent, Condition};
+use super::archive::CLOCK_GENERATION_MAX;
+use super::group::{checked, CatalogGroup, GroupSpec, DATA_BYTES_MAX};
+use super::state::{Command, Record};
+use crate::types::charter::{Charter, Generation, Site};
+use crate::{Code, Error, GroupId, GroupOptions, NodeId, Result, Uuid};
+
+/// Why a group is created.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Intent {
+    /// As the program does.
+    Create,
+    /// An operator wants it empty, whatever backups it has.
+    StartEmpty,
+    /// A lost group is to come back. It is no error if it has, but it is if it was deleted since.
+    Restore,
+}
+
+impl Agent {
+    pub async fn create(&self, spec: GroupSpec, intent: Intent) -> Result<CatalogGroup> {
+        let group_id = spec.group_id;
+        self.check_spec(&spec)?;
+        let is_free = || self.applied.state().is_free(group_id, &spec.backup);
+        self.read().await?;
+        if is_free() {
+            match self.charter(&spec, intent).await {
+                Ok(charter) => {
+                    let created = self.propose(Command::Create { group_id, charter }).await?;
+                    if let Some(generation) = created {
+                        return self
+                            .wait_serving(group_id, generation, "was created", &|_| false)
+                            .await;
+                    }
+                }
+                // The backups may be those of a group that another call has just created.
+                Err(error) if error.code == Code::BackupsExist => {
+                    self.read().await?;
+                    if is_free() {
+                        return Err(error);
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if self.applied.state().record(group_id).is_some_and(Record::is_lost) {
+            let why = "is lost: bring it back with `raftctl restore`, or delete it";
+            return Err(exists(group_id, why));
+        }
+        let existing = self.wait_created(group_id).await?;
+        existing.filter(|_| intent == Intent::Restore).ok_or(exists(group_id, "exists already"))
+    }
+
+    fn check_spec(&self, spec: &GroupSpec) -> Result<()> {
+        let &GroupSpec { group_id, machine_version, ref data, .. } = spec;
+        GroupOptions { machine_version, ..GroupOptions::new(group_id) }.check()?;
+        if data.len() > DATA_BYTES_MAX {
+            let message = format!("`data` has {} bytes, but may have {DATA_BYTES_MAX}", data.len());
+            return Err(Error::rejected(Code::TooLarge, message));
+        }
+        if group_id == self.group.group_id() {
+            return Err(exists(group_id, "is the catalog itself: choose another id"));
+        }
+        if self.has_ordinary_group(group_id) {
+            return Err(exists(
+                group_id,
+                "is on this node, outside the catalog: choose another id",
+            ));
+        }
+        Ok(())
+    }
+
+    async fn charter(&self, spec: &GroupSpec, intent: Intent) -> Result<Charter> {
+        let GroupSpec { group_id, members, mut data, mut machine_version, backup } = spec.clone();
+        let members = checked(members)?;
+        let source = match backup.is_empty() {
+            true => None,
+            false => Some(self.verified(&backup).await.map_err(|error| {
+                error.prefixed(&format!("group {group_id} cannot begin with that backup"))
+            })?),
+        };
+        let founders = self.founders(members.clone()).await?;
+        self.check_majority_has_space(members, "the group")?;
+        let past = self.past_of(group_id).await?;
+        if let Some(source) = source {
+            let is_deleted = source.is_deleted || !past.has_backups;
+            if intent == Intent::Restore && is_deleted {
+                let message = format!("group {group_id} has been deleted since, and stays so");
+                return Err(Error::rejected(Code::GroupNotFound, message));
+            }
+            machine_version = machine_version.max(source.machine_version);
+            if data.is_empty() {
+                data = source.data;
+            }
+        } else if past.has_backups && intent != Intent::StartEmpty {
+            let message = format!(
+                "group {group_id} has backups in `backup_to`, so it is not created empty. Bring it \
+                 back with `raftctl restore --all`, or give up its data with `raftctl start-empty \
+                 --group {group_id}`"
+            );
+            return Err(Error::rejected(Code::BackupsExist, message));
+        }
+        // The clock keeps a catalog that has formed anew from reusing one that has no backup.
+        let clock = self.scheduler.unix_time().as_millis().min(CLOCK_GENERATION_MAX.into());
+        let generation = (clock as Generation).max(past.generation + 1);
+        let catalog = self.group.group_id();
+        Ok(Charter { catalog, generation, founders, machine_version, data, backup })
+    }
+
+    /// Only these directories can found the group, so a majority of them must exist. Waits for
+    /// nodes that have just started, or that the catalog is taking back.
+    async fn founders(&self, members: Vec<NodeId>) -> Result<Vec<Site>> {
+        let (end, mut backoff) = (self.deadline(), self.backoff());
+        loop {
+            let sites = members.iter().map(|node_id| self.site_of(*node_id));
+            let sites: Vec<Site> = sites.collect::<Result<_>>()?;
+            let is_away = |it: &&Site| self.node.reach(it.node_id) != Some(Uuid(it.incarnation));
+            let away: Vec<NodeId> = sites.iter().filter(is_away).map(|it| it.node_id).collect();
+            if 2 * away.len() < sites.len() {
+                return Ok(sites);
+            }
+            if end.has_passed() {
+                let message = format!(
+                    "a majority of the members must run, but the nodes {away:?} cannot be reached, \
+                     or were emptied and have not returned to the catalog"
+                );
+                return Err(Error::rejected(Code::Unreachable, message));
+            }
+            backoff.pause().await?;
+        }
+    }
+
+    /// Waits until a new group has settled, and for this node's replica, which that does not need.
+    /// Also ends when that replica fails, or the record `is_enough`.
+    async fn wait_serving(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        decided: &str,
+        is_enough: Condition<'_>,
+    ) -> Result<CatalogGroup> {
+        let failure = OnceLock::new();
+        let ends = |record: &Record| match self.has_started(group_id, record) {
+            Ok(has_started) => has_started && record.is_settled() || is_enough(record),
+            Err(error) => {
+                failure.get_or_init(|| error);
+                true
+            }
+        };
+        let waited = self.wait_record(group_id, generation, decided, &ends).await;
+        let Some(Error { code, message, .. }) = failure.into_inner() else { return waited };
+        let message =
+            format!("group {group_id} {decided}, but does not serve on this node: {message}");
+        Err(Error::unknown(code, message))
+    }
+
+    /// Waits for another call's creation. This call may be its repetition, whose caller then relies
+    /// on the group. A change of its members has no time limit, so that is not awaited.
+    async fn wait_created(&self, group_id: GroupId) -> Result<Option<CatalogGroup>> {
+        let generation = self.applied.state().record(group_id).map(|it| it.charter.generation);
+        let Some(generation) = generation else { return Ok(None) };
+        let is_moving = |record: &Record| !record.is_settled() && !record.is_forming();
+        self.wait_serving(group_id, generation, "exists already", &is_moving).await.map(Some)
+    }
+
+    /// Whether this node's replica of a group has applied an entry, if the node is to have one.
+    ///
+    /// **Errors**: why the replica has failed, or that it was stopped before that entry.
+    fn has_started(&self, group_id: GroupId, record: &Record) -> Result<bool> {
+        // In this order, since a start ends only when its replica exists.
+        let (generation, is_pending) = (record.charter.generation, self.is_pending(group_id));
+        match self.node.group(group_id).filter(|it| it.generation() == generation) {
+            _ if !record.is_on(self.node_id()) => Ok(true),
+            Some(replica) => replica.has_started(),
+            None if is_pending => Ok(false),
+            None => self.node.inventory().had_started(group_id, generation),
+        }
+    }
+}
+
+fn exists(group_id: GroupId, why: &str) -> Error {
+    Error::rejected(Code::GroupExists, format!("group {group_id} {why}"))
+}

@@ -1,0 +1,90 @@
+//! What a recovery reads from the surviving copies of the catalog, and the entries with which the
+//! rebuilt one begins.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::machine::{command_of, entry_of, state_of};
+use super::state::{Command, Rebuilt, State};
+use crate::machine::MachineError;
+use crate::types::charter::{Generation, Site};
+use crate::{Bytes, Code, Error, GroupId, Index, NodeId, Result};
+
+/// What a copy of the catalog knows, as far as a recovery needs it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listing {
+    pub groups: BTreeMap<GroupId, Listed>,
+    /// The last generation of each id whose deletion has not been completed everywhere.
+    pub deletions: BTreeMap<GroupId, Generation>,
+    pub last_generation: Generation,
+    /// The generation and the `data` of the state that each node may have under an id. The program
+    /// has one even for a replica that has not joined its group, and so has no log.
+    pub states: BTreeMap<GroupId, BTreeMap<NodeId, (Generation, Bytes)>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listed {
+    pub generation: Generation,
+    pub data: Bytes,
+    pub members: Vec<Site>,
+}
+
+/// Computes the state of a catalog whose node is stopped.
+pub struct Replay(State);
+
+impl Replay {
+    /// Begins with a snapshot, or empty.
+    ///
+    /// **Errors**: `NewerFormat`.
+    pub fn new(snapshot: Option<&[u8]>) -> Result<Replay> {
+        Ok(Replay(snapshot.map(state_of).transpose().map_err(newer)?.unwrap_or_default()))
+    }
+
+    /// **Errors**: `NewerFormat`.
+    pub fn apply(&mut self, index: Index, payload: &[u8]) -> Result<()> {
+        if let Some(command) = command_of(payload).map_err(newer)? {
+            self.0.apply(index, command);
+        }
+        Ok(())
+    }
+
+    pub fn finish(self) -> Listing {
+        let Replay(state) = self;
+        let groups = state.records().map(|(group_id, record)| {
+            let (generation, data) = (record.charter.generation, record.charter.data.clone());
+            (group_id, Listed { generation, data, members: record.members.clone() })
+        });
+        // Only a deletion removes a record, so any eviction that has outlasted it proves one.
+        let evicted = state.evicted_replicas().filter(|it| state.record(it.group_id).is_none());
+        let unnoted = state.deletions().filter_map(|id| Some((id, state.deletion(id)?)));
+        let mut deletions = BTreeMap::new();
+        for (group_id, generation) in evicted.map(|it| (it.group_id, it.generation)).chain(unnoted)
+        {
+            let last = deletions.entry(group_id).or_default();
+            *last = generation.max(*last);
+        }
+        // An id does not start on a node before its evictions are done, so the oldest one counts.
+        let mut states = BTreeMap::<GroupId, BTreeMap<_, _>>::new();
+        let listed = state.records().map(|(group_id, record)| record.to_public(group_id));
+        for group in state.evicted_replicas().chain(listed) {
+            let of_id = states.entry(group.group_id).or_default();
+            for node_id in group.members.into_iter().chain(group.leaving) {
+                of_id.entry(node_id).or_insert((group.generation, group.data.clone()));
+            }
+        }
+        let last_generation = state.last_generation();
+        Listing { groups: groups.collect(), deletions, last_generation, states }
+    }
+}
+
+/// The payloads of the entries with which a rebuilt catalog begins.
+pub fn rebuilt_entries(last_generation: Generation, groups: Vec<Rebuilt>) -> Vec<Bytes> {
+    let groups = groups.into_iter().map(|group| Command::Rebuild(Box::new(group)));
+    let commands = [Command::SkipGenerations(last_generation)].into_iter().chain(groups);
+    commands.map(|command| entry_of(&command)).collect()
+}
+
+fn newer(error: MachineError) -> Error {
+    Error::rejected(Code::NewerFormat, error.to_string())
+}

@@ -1,0 +1,148 @@
+//! Works out what a restore of the catalog's groups has to do. That changes nothing: `raftctl`
+//! shows it, and then creates each group from its backup.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::agent::Agent;
+use super::archive::of_cluster;
+use super::group::{GroupSpec, MEMBERS_MAX};
+use super::state::Record;
+use crate::backup::Backup;
+use crate::os::lock::Mutex;
+use crate::store::waiting::join_all;
+use crate::{Code, Error, GroupId, NodeId, Result, Uuid};
+
+/// How many groups are looked up in the archive at a time.
+const LOOKUPS_MAX: usize = 8;
+
+/// Which backups a restore is to use.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Selection {
+    /// The newest of one group or of all, optionally before a Unix time.
+    Newest { group_id: Option<GroupId>, before_seconds: Option<u64> },
+    /// This one, also if it is of another id or of a deleted group.
+    Named { group_id: GroupId, backup: String },
+}
+
+/// What a restore does about a group id.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Fate {
+    /// It creates the group from this backup.
+    Restore(GroupSpec, Box<Backup>),
+    /// It waits for the group, which an earlier restore has created.
+    Begun(GroupSpec),
+    /// Nothing: the group exists.
+    Exists,
+    /// Nothing: there is no backup, or the group was deleted.
+    NoBackup,
+    /// Nothing: all backups are later than the time that was selected.
+    OnlyLater,
+    /// Nothing: no catalog has created the group.
+    Ordinary,
+    /// The group should be restored, but cannot be.
+    Fails(Error),
+}
+
+impl Agent {
+    /// Sorted by id.
+    pub async fn plan_restore(&self, selection: Selection) -> Result<Vec<(GroupId, Fate)>> {
+        self.read().await?;
+        let mut ids = BTreeSet::new();
+        match selection {
+            Selection::Named { group_id, .. }
+            | Selection::Newest { group_id: Some(group_id), .. } => ids.extend([group_id]),
+            Selection::Newest { group_id: None, .. } => {
+                ids.extend(self.with_archive(|archive| archive.groups()).await?);
+                ids.extend(self.applied.state().records().map(|(group_id, _)| group_id));
+            }
+        }
+        let (ids, fates) = (Mutex::new(ids), Mutex::new(BTreeMap::new()));
+        let next = || ids.lock().pop_first();
+        let look_up = |_| async {
+            while let Some(group_id) = next() {
+                let fate = self.fate_of(group_id, &selection).await.unwrap_or_else(Fate::Fails);
+                fates.lock().insert(group_id, fate);
+            }
+        };
+        join_all((0..LOOKUPS_MAX).map(look_up)).await;
+        let mut fates = Vec::from_iter(std::mem::take(&mut *fates.lock()));
+        self.spread(&mut fates)?;
+        Ok(fates)
+    }
+
+    async fn fate_of(&self, group_id: GroupId, selection: &Selection) -> Result<Fate> {
+        let record = self.applied.state().record(group_id).cloned();
+        if let Some(record) = record.as_ref().filter(|it| !it.is_lost()) {
+            return Ok(fate_of_record(group_id, record));
+        }
+        let backup = match *selection {
+            Selection::Named { ref backup, .. } => {
+                let name = backup.clone();
+                self.with_archive(move |archive| archive.describe(&name)).await?
+            }
+            Selection::Newest { before_seconds, .. } => {
+                let deleted = self.unnoted_deletion(group_id);
+                let newest = self.with_archive(move |it| it.newest(group_id, before_seconds));
+                match newest.await? {
+                    Some(backup) if backup.generation == 0 => return Ok(Fate::Ordinary),
+                    Some(backup) if backup.generation > deleted => backup,
+                    _ if self.past_of(group_id).await?.has_backups => return Ok(Fate::OnlyLater),
+                    _ if record.is_none() => return Ok(Fate::NoBackup),
+                    _ => {
+                        let message = "it is lost, and has no backup: `raftctl delete-group` \
+                                       frees its id";
+                        return Err(Error::rejected(Code::NotFound, message));
+                    }
+                }
+            }
+        };
+        let backup = of_cluster(backup, &self.node.identity().cluster)?;
+        let spec = GroupSpec::new(group_id, []).with_backup(&backup.name);
+        Ok(Fate::Restore(spec, Box::new(backup)))
+    }
+
+    /// Gives each group as many members as it had voters, if the catalog has that many. It takes
+    /// the nodes that run, and of those the ones with the fewest replicas.
+    fn spread(&self, fates: &mut [(GroupId, Fate)]) -> Result<()> {
+        let mut nodes = BTreeMap::new();
+        for member in self.group.members()? {
+            let site = self.site_of(member.node_id)?;
+            let is_away = self.node.reach(site.node_id) != Some(Uuid(site.incarnation));
+            nodes.insert(site.node_id, Candidate { is_away, replicas: 0, node_id: site.node_id });
+        }
+        for (_, record) in self.applied.state().records().filter(|(_, it)| !it.is_lost()) {
+            for site in &record.members {
+                nodes.entry(site.node_id).and_modify(|node| node.replicas += 1);
+            }
+        }
+        let mut nodes = Vec::from_iter(nodes.into_values());
+        for (_, fate) in fates {
+            let Fate::Restore(spec, backup) = fate else { continue };
+            nodes.sort_unstable();
+            for node in nodes.iter_mut().take((backup.voters as usize).clamp(1, MEMBERS_MAX)) {
+                node.replicas += 1;
+                spec.members.push(node.node_id);
+            }
+            spec.members.sort_unstable();
+        }
+        Ok(())
+    }
+}
+
+/// A node that could get a replica. The lowest one is the best.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    is_away: bool,
+    replicas: usize,
+    node_id: NodeId,
+}
+
+fn fate_of_record(group_id: GroupId, record: &Record) -> Fate {
+    let backup = &record.charter.backup;
+    match record.is_forming() && !backup.is_empty() {
+        true => Fate::Begun(GroupSpec::new(group_id, record.member_ids()).with_backup(backup)),
+        false => Fate::Exists,
+    }
+}

@@ -1,0 +1,65 @@
+//! What a rebuilt catalog must know, and what it may have forgotten with the lost nodes.
+
+use libraft::ids::{GroupId, Index, Uuid};
+use libraft::replica::HeldGroup;
+
+use super::{CATALOG, IDS};
+use crate::observation::{Held, Place};
+use crate::world::World;
+
+impl World {
+    /// Notes from where on the catalog's log proves the creations and deletions so far.
+    pub(super) fn note_what_catalog_knows(&self) {
+        let kept = self.kept_formation(0).filter(|_| !self.recoveries.is_halfway());
+        let (Some(ledger), Some(kept)) = (&self.ledger, kept) else { return };
+        let views = self.holders(CATALOG).map(|(_, view)| view);
+        let commits =
+            views.filter(|it| it.formation == kept && it.has_voters()).map(|it| it.commit);
+        let Some(commit) = commits.max() else { return };
+        for generation in ledger.open().generations.values_mut() {
+            if generation.number.is_some() && !generation.may_be_forgotten {
+                generation.known_from.get_or_insert((kept, commit));
+            }
+        }
+    }
+
+    /// A recovery may forget a group, or its deletion, only if no survivor knows of it.
+    pub fn note_what_survives(&self, survivors: &[(Place, &[Held])]) {
+        let Some(ledger) = &self.ledger else { return };
+        let knows = |(formation, index): (Uuid, Index)| {
+            survivors.iter().any(|(place, logs)| {
+                // An inventory cannot read the snapshots in a storage of the program.
+                let has_storage = self.nodes[place.node_id as usize - 1].storage.is_some();
+                logs.iter().map(|held| &held.group).any(|log| {
+                    let is_readable = !has_storage || log.compacted_index <= 1;
+                    let is_of_formation = HeldGroup::of(log)
+                        .is_ok_and(|it| it.formation == formation && it.successor.is_none());
+                    let is_committed = log.hard_state.commit >= index;
+                    log.group_id == CATALOG && is_of_formation && is_committed && is_readable
+                })
+            })
+        };
+        let mut books = ledger.open();
+        books.listed = None;
+        for (alias, generation) in &mut books.generations {
+            if generation.known_from.take().is_some_and(knows) {
+                self.hub.count("recovery: groups and deletions that must stay known");
+                continue;
+            }
+            let mut logs = survivors.iter().flat_map(|(_, logs)| *logs).map(|held| &held.group);
+            let is_held = logs.any(|log| log.group_id == *alias && log.last_index > 0);
+            (generation.is_deleted, generation.may_be_forgotten) = (false, !is_held);
+        }
+    }
+
+    /// The id under which the checks know a generation of a group.
+    pub fn alias_of_generation(&self, id: GroupId, number: u64) -> Option<GroupId> {
+        let Some(ledger) = self.ledger.as_ref().filter(|_| IDS.contains(&id)) else {
+            return Some(id);
+        };
+        let books = ledger.open();
+        let found =
+            books.generations.iter().rfind(|(_, it)| (it.id, it.number) == (id, Some(number)));
+        found.map(|(alias, _)| *alias)
+    }
+}
