@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::agent::{Agent, Duty};
 use super::state::Command;
 use crate::backup::{Archive, Backup};
+use crate::deliberate::{is_on, Bug};
 use crate::os::memory::Buffer;
 use crate::runtime::Lane;
 use crate::types::charter::{Generation, GENERATION_MAX};
@@ -104,7 +105,10 @@ impl Agent {
         let Some(generation) = self.applied.state().deletion(group_id) else { return Ok(()) };
         if self.archive.is_some() {
             let noting = self.with_archive(move |it| it.note_deletion(group_id, generation));
-            self.in_time(noting).await?;
+            match self.in_time(noting).await {
+                Err(_) if is_on(Bug::GiveUpOnANote) => {}
+                noted => noted?,
+            }
         }
         self.propose(Command::Noted { group_id, generation }).await.map(drop)
     }

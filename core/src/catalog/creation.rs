@@ -7,6 +7,7 @@ use super::agent::{Agent, Condition};
 use super::archive::CLOCK_GENERATION_MAX;
 use super::group::{checked, CatalogGroup, GroupSpec, DATA_BYTES_MAX};
 use super::state::{Command, Record};
+use crate::deliberate::{is_on, Bug};
 use crate::types::charter::{Charter, Generation, Site};
 use crate::{Code, Error, GroupId, GroupOptions, NodeId, Result, Uuid};
 
@@ -96,7 +97,10 @@ impl Agent {
             if data.is_empty() {
                 data = source.data;
             }
-        } else if past.has_backups && intent != Intent::StartEmpty {
+        } else if past.has_backups
+            && intent != Intent::StartEmpty
+            && !is_on(Bug::CreateBesideBackups)
+        {
             let message = format!(
                 "group {group_id} has backups in `backup_to`, so it is not created empty. Bring it \
                  back with `raftctl restore --all`, or give up its data with `raftctl start-empty \

@@ -167,6 +167,10 @@ bugs! {
     BeginAtVersionZero,
     /// A founder that has deleted its replica founds the group again when it gets it back.
     FoundAGroupAgain,
+    /// A catalog creates a group empty, although the archive has backups of it.
+    CreateBesideBackups,
+    /// A catalog forgets a deletion although its note has not reached the archive.
+    GiveUpOnANote,
     /// A replica that waits to be added joins an earlier group with the same id.
     JoinAnyGeneration,
     /// A node deletes replicas because of an old state of the catalog, while it replays its log.

@@ -190,9 +190,11 @@ impl World {
         let actions = Fault::of(Family::Action).into_iter().filter(|it| !ACTIONS.contains(it));
         let others = [Fault::Move, Fault::LostObject, Fault::DamagedObject];
         actions.chain(others).for_each(|fault| self.swarm.exclude(fault));
+        let recovers = random.once_in(2);
         let mut added = random.sample(ACTIONS.to_vec(), 2);
         added.extend(random.sample(vec![Fault::Kill, Fault::PowerCut, Fault::Restart], 1));
         added.extend([Fault::MoveReplica; 2]);
+        added.extend([Fault::Recover; 2].iter().filter(|_| recovers));
         for fault in Fault::of(Family::Catalog) {
             added.extend(std::iter::repeat_n(fault, random.between(1, 2) as usize));
         }
