@@ -195,3 +195,24 @@ impl Storage for CalledStore {
         })
     }
 }
+
+/// The store as the world itself reads it: at once, and without faults.
+impl Storage for ObjectStore {
+    fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.lock().objects.insert(name.to_string(), content.to_vec());
+        Ok(())
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
+        Ok(self.lock().objects.get(name).map(|found| content.clone_from(found)).is_some())
+    }
+
+    fn remove(&self, name: &str) -> Result<()> {
+        self.lock().objects.remove(name);
+        Ok(())
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        Ok(self.lock().objects.keys().filter(|name| name.starts_with(prefix)).cloned().collect())
+    }
+}

@@ -16,6 +16,7 @@ use crate::world::World;
 impl World {
     /// Every group must settle and serve, and every node must hold exactly its own groups.
     pub fn heal_catalog(&mut self, judge: &mut dyn Judge) {
+        self.archive.heal();
         // A restart makes a node look at all its groups again, which hides one that it has missed.
         // But only a restart ends a call that a storage never answers.
         let is_waiting = |node: &Node| node.storage.as_ref().is_some_and(|it| !it.is_idle());
@@ -28,6 +29,14 @@ impl World {
             (node.behaviour, node.flip) = (Behaviour::default(), false);
             node.running.iter().for_each(|running| drop(running.node.undrain()));
         }
+        self.wait_until_settled(judge);
+        if self.has_archive() && !self.is_broken() {
+            self.lose_all_and_restore(judge);
+            self.wait_until_settled(judge);
+        }
+    }
+
+    fn wait_until_settled(&mut self, judge: &mut dyn Judge) {
         let probes = self.probes();
         let not_served =
             |world: &mut World| world.not_settled().or_else(|| world.not_probed(&probes, None));

@@ -10,11 +10,12 @@ mod heal;
 mod operator;
 mod program;
 mod recovery;
+mod restores;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use libraft::catalog::CatalogGroup;
+use libraft::catalog::{CatalogGroup, Fate};
 use libraft::ids::{GroupId, Index, Uuid};
 use libraft::log::{Lsn, Record, RecoveredGroup};
 use libraft::replica::{is_tombstone, undeleted_state};
@@ -68,6 +69,10 @@ struct Books {
     deleted: Vec<(Place, GroupId)>,
     /// The last answer of `list_groups`.
     listed: Option<Vec<CatalogGroup>>,
+    /// The catalog has `backup_to`.
+    has_archive: bool,
+    /// What a restore was last found to have to do.
+    restore_plan: Option<Vec<(GroupId, Fate)>>,
 }
 
 /// One call of `create_group`, whether or not it has had an effect.
@@ -113,7 +118,11 @@ impl Books {
 }
 
 fn alias_of(group: &CatalogGroup) -> GroupId {
-    group.data.first_chunk().map_or(0, |bytes| GroupId::from_le_bytes(*bytes))
+    alias_in(&group.data)
+}
+
+fn alias_in(data: &[u8]) -> GroupId {
+    data.first_chunk().map_or(0, |bytes| GroupId::from_le_bytes(*bytes))
 }
 
 impl NodeRun {
@@ -175,7 +184,8 @@ impl World {
     /// Makes this a catalog world.
     pub fn give_catalog(&mut self) {
         self.hub.count("catalog worlds");
-        let ledger = Ledger::default();
+        let (ledger, has_archive) = (Ledger::default(), self.random.once_in(2));
+        ledger.open().has_archive = has_archive;
         (self.hub.core().ledger, self.ledger) = (Some(ledger.clone()), Some(ledger));
         let (random, nodes) = (&mut self.random, self.nodes.len());
         let mut plan = Plan::drawn(random, 0, nodes);
@@ -198,6 +208,7 @@ impl World {
         for fault in Fault::of(Family::Catalog) {
             added.extend(std::iter::repeat_n(fault, random.between(1, 2) as usize));
         }
+        added.extend([Fault::Backup, Fault::Restore].into_iter().filter(|_| has_archive));
         added.into_iter().for_each(|fault| self.swarm.add(fault));
         self.swarm.idle_max = self.swarm.idle_max.min(SECOND);
         if self.swarm.has(Fault::Aim) {
@@ -212,6 +223,8 @@ impl World {
     /// Starts the catalog on a node. One that was stopped may take a moment to end.
     pub fn start_catalog(&mut self, node: usize, run: RunId, ledger: Ledger) {
         let options = self.groups[0].options_on(node, &self.hub.core().net);
+        let Some(current) = self.nodes[node].run() else { return };
+        let options = self.with_archive(options, current);
         let (known, timeout) = (&mut self.nodes[node], options.proposal_timeout_ms * MS);
         let stores = IDS.map(|id| (id, known.stores.entry(id).or_default().clone())).into();
         let (behaviour, is_lost) = (known.behaviour.clone(), known.is_to_be_emptied());

@@ -5,12 +5,12 @@ use std::time::Duration;
 use libraft::catalog::{CatalogGroup, GroupSpec};
 use libraft::error::Outcome;
 use libraft::ids::{GroupId, NodeId};
-use libraft::{Catalog, Change, Code, Pending, Result};
+use libraft::{Backup, Catalog, Change, Code, Pending, Result};
 
-use super::{alias_of, Deletion, Generation, Ledger, CATALOG, IDS};
+use super::{alias_in, alias_of, Deletion, Generation, Ledger, CATALOG, IDS};
 use crate::event::{Event, MS};
 use crate::hub::NodeRun;
-use crate::observation::{Place, Violation};
+use crate::observation::{Observation, Place, Violation};
 use crate::settings::{Family, Fault};
 use crate::world::{Plan, World};
 
@@ -21,15 +21,15 @@ pub enum FollowUp {
 }
 
 /// The catalog on one node.
-struct Desk {
-    run: NodeRun,
-    ledger: Ledger,
-    catalog: Catalog,
+pub(super) struct Desk {
+    pub run: NodeRun,
+    pub ledger: Ledger,
+    pub catalog: Catalog,
 }
 
 impl Desk {
     /// Counts a call as `what` if it succeeds. `done` is not called after a crash.
-    fn submit<T: Send + 'static>(
+    pub fn submit<T: Send + 'static>(
         &self,
         what: &'static str,
         call: Pending<'_, T>,
@@ -53,7 +53,7 @@ impl Desk {
     }
 
     /// Submits a call after which the group must have settled, with members that are `wanted`.
-    fn settle(
+    pub fn settle(
         &self,
         what: &'static str,
         call: Pending<'_, CatalogGroup>,
@@ -159,7 +159,7 @@ impl World {
         }
     }
 
-    fn desk(&self, node: usize) -> Option<Desk> {
+    pub(super) fn desk(&self, node: usize) -> Option<Desk> {
         let running = self.nodes[node]
             .running
             .as_ref()
@@ -222,6 +222,11 @@ impl World {
                 desk.delete(group.group_id);
                 self.reuse_id(group);
             }
+            (Fault::Backup, ..) => self.fail_archive(),
+            (Fault::Restore, ..) => {
+                self.restore_groups(&desk);
+                self.clone_group(&desk, IDS.into_iter().find(is_free).unwrap_or(id));
+            }
             (Fault::Drain, ..) => self.drain(&desk),
             (Fault::Transfer, _, Some(group)) => self.transfer(group, node),
             (Fault::Snapshot, _, hosted) => self.take_snapshot(hosted.unwrap_or(0), node),
@@ -271,7 +276,7 @@ impl World {
     }
 
     /// Mostly three nodes, but also one or two, which a single failure stops.
-    fn drawn_members(&mut self) -> Vec<usize> {
+    pub(super) fn drawn_members(&mut self) -> Vec<usize> {
         let count = self.random.pick(&[1, 1, 2, 3, 3, 3, 4]).copied().unwrap_or(3);
         let mut members = self.random.sample((0..self.nodes.len()).collect(), count);
         members.sort_unstable();
@@ -279,17 +284,39 @@ impl World {
     }
 
     fn create(&mut self, desk: &Desk, id: GroupId, members: Vec<usize>) {
-        let at = self.groups.len() as u64;
+        let spec = GroupSpec::new(id, members.iter().map(|node| *node as u64 + 1));
+        let spec = self.enlist(desk, spec, None);
+        // Another call may have moved it since.
+        desk.settle("catalog: groups created", desk.catalog.create_group(spec), |_| true);
+    }
+
+    /// Gives a group that is about to be created its alias and its plan.
+    pub(super) fn enlist(
+        &mut self,
+        desk: &Desk,
+        spec: GroupSpec,
+        from: Option<&Backup>,
+    ) -> GroupSpec {
+        let (id, at) = (spec.group_id, self.groups.len() as u64);
+        let members: Vec<usize> = spec.members.iter().map(|id| *id as usize - 1).collect();
         let mut plan = Plan::drawn(&mut self.random, at, self.nodes.len());
         // As in the catalog's own group, which decides for all.
         plan.options.refuse_emptied_nodes = false;
         // The catalog may still list the earlier directory of an emptied node.
         let was_emptied =
             |node: &usize| self.nodes[*node].place() != Place::first(*node as u64 + 1);
-        plan.has_lost_founder = members.iter().any(was_emptied);
-        let (alias, node_ids) = (at + 1, members.iter().map(|node| *node as u64 + 1));
-        let mut spec = GroupSpec::new(id, node_ids).with_data(alias.to_le_bytes().to_vec());
-        spec.machine_version = plan.options.machine_version;
+        plan.has_lost_founder = !self.is_healed() && members.iter().any(was_emptied);
+        let alias = at + 1;
+        let mut spec = spec.with_data(alias.to_le_bytes().to_vec());
+        if let Some(from) = from {
+            let source = &self.groups[alias_in(&from.data) as usize - 1];
+            plan.options.machine_version = source.options.machine_version;
+            (plan.shape, spec.backup) = (source.shape.clone(), from.name.clone());
+            let backup = Some((from.formation, from.index));
+            self.hub.observe(move |see| see(&Observation::FormsAnew { group_id: alias, backup }));
+        } else {
+            spec.machine_version = plan.options.machine_version;
+        }
         let Plan { options, shape, priorities, .. } = &plan;
         let (options, shape, priorities) = (options.clone(), shape.clone(), priorities.clone());
         let generation = Generation {
@@ -310,8 +337,7 @@ impl World {
         drop(books);
         self.groups.push(Plan { initial: members, created_at: 0, is_served: false, ..plan });
         self.hub.note(|| format!("operator at {}: alias {alias} is {spec:?}", desk.run.place));
-        // Another call may have moved it since.
-        desk.settle("catalog: groups created", desk.catalog.create_group(spec), |_| true);
+        spec
     }
 
     /// Moves one replica or all of them, also while a move is under way, and also back.

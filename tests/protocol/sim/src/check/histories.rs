@@ -176,7 +176,9 @@ impl Histories {
     /// `backup` is the formation and the index that the new group begins with.
     pub fn may_form_anew(&mut self, group_id: GroupId, backup: Option<(Uuid, Index)>) {
         let backup = backup.and_then(|(formation, index)| {
-            Some((*self.of_formations.get(&(group_id, formation))?, index))
+            // The backup may be one of another group.
+            let (_, history) = self.of_formations.iter().find(|((_, it), _)| *it == formation)?;
+            Some((*history, index))
         });
         self.restores.insert(group_id, backup);
     }

@@ -530,6 +530,8 @@ pub const TABLE: &[Row] = &[
     row(Bug::KeepTheRevisionOfABackup, &[store_worlds(80)]),
     row(Bug::GrantLocksRightAfterARestore, &[store_worlds(80)]),
     row(Bug::FoundAGroupAgain, &[catalog_worlds(40)]),
+    row(Bug::CreateBesideBackups, &[catalog_worlds(40)]),
+    row(Bug::GiveUpOnANote, &[catalog_worlds(200)]),
     row(
         Bug::JoinAnyGeneration,
         &[core(
