@@ -8,6 +8,14 @@ use crate::observation::{Held, Place};
 use crate::world::World;
 
 impl World {
+    /// Whether a node other than these has a usable copy of the catalog.
+    pub fn catalog_survives(&self, lost: &[usize]) -> bool {
+        self.holders(CATALOG).any(|(node, view)| {
+            let is_usable = !node.is_written_off && !node.damaged && !node.set_back;
+            is_usable && view.has_voters() && !lost.contains(&node.index)
+        })
+    }
+
     /// Notes from where on the catalog's log proves the creations and deletions so far.
     pub(super) fn note_what_catalog_knows(&self) {
         let kept = self.kept_formation(0).filter(|_| !self.recoveries.is_halfway());

@@ -67,6 +67,8 @@ impl World {
     /// Gives up these nodes, makes a plan for all others, and begins to apply it. Returns the
     /// groups that can continue, or `None` if there is no plan.
     pub fn recover(&mut self, lost: &[usize]) -> Option<Vec<GroupId>> {
+        // A cluster without any copy of its catalog is restored instead.
+        let lost = if self.ledger.is_none() || self.catalog_survives(lost) { lost } else { &[] };
         self.hub.note(|| format!("operator: recovers without the nodes at {lost:?}"));
         for node in 0..self.nodes.len() {
             self.mount_volume(node);
