@@ -24,7 +24,7 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
             let spec = GroupSpec::new(group, nodes)
                 .with_data(data.unwrap_or_default().into_encoded_bytes());
             let spec = GroupSpec { machine_version, backup: backup.unwrap_or_default(), ..spec };
-            place(&target, &if empty { Request::StartEmpty(spec) } else { Request::Create(spec) })
+            place(&target, &if empty { Request::Override(spec) } else { Request::Create(spec) })
         }
         CatalogCommand::Move { target, group, from, to } => {
             place(&target, &Request::Move { group_id: group, from, to })

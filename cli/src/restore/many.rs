@@ -118,7 +118,7 @@ pub fn empty_group(catalog: &Catalog, group_id: u64) -> Outcome<Request> {
             return Err(format!("{why}: use `raftctl create --empty`").into());
         }
     };
-    Ok(Request::StartEmpty(spec))
+    Ok(Request::Override(spec))
 }
 
 impl Due {
@@ -158,7 +158,7 @@ impl Due {
 impl Plan {
     fn of(catalog: &Catalog, selection: Selection) -> Outcome<Plan> {
         let request = match selection {
-            Selection::Named { .. } => Request::Create,
+            Selection::Named { .. } => Request::Override,
             Selection::Newest { .. } => Request::Restore,
         };
         let mut plan = Plan::default();

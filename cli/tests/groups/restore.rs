@@ -205,6 +205,28 @@ fn a_group_is_cloned_even_if_a_founder_is_down_or_cannot_read_the_archive() {
 }
 
 #[test]
+fn a_program_that_clones_at_every_start_displaces_no_backup() {
+    let (old, bucket) = cluster("template-old");
+    old.raftctl(1, "create 7 1");
+    let template = backed_up(&old, &bucket, (1, 7), "template");
+    old.raftctl(1, &format!("create 8 1 --backup {}", template.name));
+    let [older, newest] = ["older", "newest"].map(|text| backed_up(&old, &bucket, (1, 8), text));
+
+    let new = after_disaster(old, "template-new", &bucket);
+    let create = |backup: &Backup| {
+        new.catalog(4).create_group(GroupSpec::new(8, [4]).with_backup(&backup.name)).wait()
+    };
+    assert_eq!(create(&template).unwrap_err().code, Code::BackupsExist);
+    assert_eq!(create(&older).unwrap_err().code, Code::BackupsExist);
+    create(&newest).unwrap();
+    assert_eq!(new.read(4, 8), "newest");
+
+    let third = after_disaster(new, "template-third", &bucket);
+    restore(&third, 4, &format!("--group 8 --backup {}", older.name));
+    assert_eq!(third.read(4, 8), "older");
+}
+
+#[test]
 fn a_damaged_or_foreign_backup_creates_no_group_and_keeps_no_other_from_returning() {
     let (old, bucket) = cluster("damage-old");
     for (group_id, text) in [(7, "this one rots"), (8, "intact")] {
@@ -296,10 +318,11 @@ fn a_group_that_a_recovery_lists_as_lost_is_restored_and_the_others_are_left_alo
     let (mut cluster, bucket) = cluster("lost");
     cluster.raftctl(1, "create 7 1 2 3");
     cluster.raftctl(1, "create 8 3");
-    backed_up(&cluster, &bucket, (1, 7), "old");
+    let other = backed_up(&cluster, &bucket, (1, 7), "old");
     backed_up(&cluster, &bucket, (3, 8), "only here");
     bucket.fail(&[1, 2, 3], &["put"]);
     cluster.write(1, 7, "newer than its backup");
+    cluster.raftctl(1, "create 9 3");
     cluster.close(1);
     [2, 3].into_iter().for_each(|node_id| cluster.lose(node_id));
     cluster.raftctl(1, "recover --lost 2,3 --yes");
@@ -307,6 +330,9 @@ fn a_group_that_a_recovery_lists_as_lost_is_restored_and_the_others_are_left_alo
     cluster.open_with_catalog(1);
 
     assert!(cluster.refused(1, "create 8 1").contains("group 8 is lost"));
+    let clone = |id| cluster.refused(1, &format!("create {id} 1 --backup {}", other.name));
+    assert!(clone(8).contains("group 8 has backups") && clone(9).contains("group 9 is lost"));
+    cluster.raftctl(1, "delete-group 9 --yes");
     assert_eq!(restore(&cluster, 1, "--all")["restored"], json!([8]));
     assert_eq!([cluster.read(1, 7), cluster.read(1, 8)], ["newer than its backup", "only here"]);
 }

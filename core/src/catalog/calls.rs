@@ -21,7 +21,7 @@ pub const HANDLER_NAME: &str = "libraft-catalog";
 pub enum Request {
     Create(GroupSpec),
     /// See [`Intent`] for these two.
-    StartEmpty(GroupSpec),
+    Override(GroupSpec),
     Restore(GroupSpec),
     /// It has another answer: see [`Request::decode_plan`].
     PlanRestore(Selection),
@@ -78,7 +78,7 @@ impl Agent {
     pub async fn serve(&self, request: &[u8]) -> Result<Bytes> {
         let groups = match decode(request).ok_or_else(other_version)? {
             Request::Create(spec) => vec![self.create(spec, Intent::Create).await?],
-            Request::StartEmpty(spec) => vec![self.create(spec, Intent::StartEmpty).await?],
+            Request::Override(spec) => vec![self.create(spec, Intent::Override).await?],
             Request::Restore(spec) => vec![self.create(spec, Intent::Restore).await?],
             Request::PlanRestore(selection) => {
                 return Ok(encode(&self.plan_restore(selection).await?))

@@ -1,10 +1,11 @@
 //! Creates a group. Its beginning, empty or one exact backup, is in its charter, so its founders
-//! cannot differ. No group begins empty beside backups of its id, unless an operator says so.
+//! cannot differ. An id that has backups continues from the newest, unless an operator says
+//! otherwise: any other beginning would look healthy, and its backups would displace the real ones.
 
 use std::sync::OnceLock;
 
 use super::agent::{Agent, Condition};
-use super::archive::CLOCK_GENERATION_MAX;
+use super::archive::{Past, CLOCK_GENERATION_MAX};
 use super::group::{checked, CatalogGroup, GroupSpec, DATA_BYTES_MAX};
 use super::state::{Command, Record};
 use crate::deliberate::{is_on, Bug};
@@ -16,8 +17,8 @@ use crate::{Code, Error, GroupId, GroupOptions, NodeId, Result, Uuid};
 pub enum Intent {
     /// As the program does.
     Create,
-    /// An operator wants it empty, whatever backups it has.
-    StartEmpty,
+    /// An operator has chosen its beginning, whatever backups it has.
+    Override,
     /// A lost group is to come back. It is no error if it has, but it is if it was deleted since.
     Restore,
 }
@@ -49,8 +50,7 @@ impl Agent {
             }
         }
         if self.applied.state().record(group_id).is_some_and(Record::is_lost) {
-            let why = "is lost: bring it back with `raftctl restore`, or delete it";
-            return Err(exists(group_id, why));
+            return Err(lost(group_id));
         }
         let existing = self.wait_created(group_id).await?;
         existing.filter(|_| intent == Intent::Restore).ok_or(exists(group_id, "exists already"))
@@ -87,6 +87,9 @@ impl Agent {
         let founders = self.founders(members.clone()).await?;
         self.check_majority_has_space(members, "the group")?;
         let past = self.past_of(group_id).await?;
+        if intent == Intent::Create && !is_on(Bug::CreateBesideBackups) {
+            self.check_displaces_nothing(group_id, &backup, &past).await?;
+        }
         if let Some(source) = source {
             let is_deleted = source.is_deleted || !past.has_backups;
             if intent == Intent::Restore && is_deleted {
@@ -97,22 +100,32 @@ impl Agent {
             if data.is_empty() {
                 data = source.data;
             }
-        } else if past.has_backups
-            && intent != Intent::StartEmpty
-            && !is_on(Bug::CreateBesideBackups)
-        {
-            let message = format!(
-                "group {group_id} has backups in `backup_to`, so it is not created empty. Bring it \
-                 back with `raftctl restore --all`, or give up its data with `raftctl start-empty \
-                 --group {group_id}`"
-            );
-            return Err(Error::rejected(Code::BackupsExist, message));
         }
         // The clock keeps a catalog that has formed anew from reusing one that has no backup.
         let clock = self.scheduler.unix_time().as_millis().min(CLOCK_GENERATION_MAX.into());
         let generation = (clock as Generation).max(past.generation + 1);
         let catalog = self.group.group_id();
         Ok(Charter { catalog, generation, founders, machine_version, data, backup })
+    }
+
+    /// An id that has backups, or is lost, may begin only with its own newest backup.
+    async fn check_displaces_nothing(&self, id: GroupId, backup: &str, past: &Past) -> Result<()> {
+        if !past.has_backups {
+            let is_lost = self.applied.state().record(id).is_some_and(Record::is_lost);
+            return if is_lost { Err(lost(id)) } else { Ok(()) };
+        }
+        if !backup.is_empty() {
+            let newest = self.with_archive(move |archive| archive.newest(id, None)).await?;
+            if newest.is_some_and(|newest| newest.name == backup) {
+                return Ok(());
+            }
+        }
+        let message = format!(
+            "group {id} has backups in `backup_to`, so it begins only with the newest of them. \
+             Bring it back with `raftctl restore --all`, or give up its data with `raftctl \
+             start-empty --group {id}`"
+        );
+        Err(Error::rejected(Code::BackupsExist, message))
     }
 
     /// Only these directories can found the group, so a majority of them must exist. Waits for
@@ -188,4 +201,8 @@ impl Agent {
 
 fn exists(group_id: GroupId, why: &str) -> Error {
     Error::rejected(Code::GroupExists, format!("group {group_id} {why}"))
+}
+
+fn lost(group_id: GroupId) -> Error {
+    exists(group_id, "is lost: bring it back with `raftctl restore`, or delete it")
 }

@@ -128,7 +128,7 @@ impl Catalog {
     /// runs on this node if that is a member. Members that are down start it when they return. A
     /// backup is verified first, and the timeout is paused while it is read and restored.
     ///
-    /// **Errors**: `BackupsExist` if the group would begin empty beside backups of its id; those of
+    /// **Errors**: `BackupsExist` if the id has backups, and `backup` is not the newest; those of
     /// the catalog's `backup_to`; `NotFound`, `Corrupted` or `WrongIdentity` for the backup;
     /// `GroupExists`; `UnknownMember` for a node that is not in the catalog;
     /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;

@@ -86,8 +86,8 @@ pub enum Code {
     /// This replica was removed from the group. If its node is added again, the replica resumes
     /// automatically.
     Removed = 307,
-    /// The group would begin empty, although the catalog's archive has backups of its id. An
-    /// operator must restore it, or start it empty.
+    /// The catalog's archive has backups of the group's id, and the group would not begin with the
+    /// newest. An operator must restore it, or start it empty.
     BackupsExist = 308,
 
     // 4xx: the disk.
