@@ -199,9 +199,31 @@ fn a_group_is_cloned_even_if_a_founder_is_down_or_cannot_read_the_archive() {
     bucket.fail(&[3], &["get", "list"]);
     cluster.open_with_catalog(3);
     assert_eq!(cluster.read(3, 8), "template");
-    cluster.raftctl(1, &format!("create 9 2 3 --backup {}", backup.name));
+    cluster.raftctl(1, &format!("create 9 1 2 3 --backup {}", backup.name));
     assert_eq!(cluster.read(3, 9), "template");
     assert_eq!(groups(&cluster, 1)[2]["data"], "original");
+}
+
+#[test]
+fn a_restore_outlasts_its_quickest_founder_and_passes_for_no_other_restore() {
+    let (old, bucket) = cluster("begun-old");
+    old.raftctl(1, "create 7 1 2 3");
+    let [older, newest] = ["older", "newest"].map(|text| backed_up(&old, &bucket, (1, 7), text));
+    let mut new = after_disaster(old, "begun-new", &bucket);
+    bucket.fail(&[5, 6], &["get"]);
+    let spec = GroupSpec::new(7, [4, 5, 6]).with_backup(&newest.name);
+    new.catalog(4).create_group(spec).on_complete(drop).unwrap();
+    // The others do not give up their backups for a candidate, which might be all that has one.
+    new.until(4, "health", "group 7: there is no leader");
+
+    for other in [format!("--backup {}", older.name), "--before 2001-01-01T00:00".to_string()] {
+        let output = new.refused(4, &format!("restore --group 7 {other} --yes"));
+        assert!(output.contains(&format!("is being restored from {}", newest.name)), "{output}");
+    }
+    new.close(4);
+    bucket.fail(&[], &[]);
+    restore(&new, 5, "--all");
+    assert_eq!(new.read(6, 7), "newest");
 }
 
 #[test]

@@ -75,7 +75,7 @@ impl Agent {
     async fn fate_of(&self, group_id: GroupId, selection: &Selection) -> Result<Fate> {
         let record = self.applied.state().record(group_id).cloned();
         if let Some(record) = record.as_ref().filter(|it| !it.is_lost()) {
-            return Ok(fate_of_record(group_id, record));
+            return self.fate_of_record(group_id, record, selection).await;
         }
         let backup = match *selection {
             Selection::Named { ref backup, .. } => {
@@ -101,6 +101,37 @@ impl Agent {
         let backup = of_cluster(backup, &self.node.identity().cluster)?;
         let spec = GroupSpec::new(group_id, []).with_backup(&backup.name);
         Ok(Fate::Restore(spec, Box::new(backup)))
+    }
+
+    /// A restore that has begun counts as this one, unless another backup is asked for.
+    async fn fate_of_record(
+        &self,
+        group_id: GroupId,
+        record: &Record,
+        selection: &Selection,
+    ) -> Result<Fate> {
+        let begun = &record.charter.backup;
+        if !record.is_forming() || begun.is_empty() {
+            return Ok(Fate::Exists);
+        }
+        let is_selected = match *selection {
+            Selection::Named { ref backup, .. } => backup == begun,
+            Selection::Newest { before_seconds: None, .. } => true,
+            Selection::Newest { before_seconds, .. } => {
+                let newest = self.with_archive(move |it| it.newest(group_id, before_seconds));
+                newest.await?.is_some_and(|backup| backup.name == *begun)
+            }
+        };
+        if is_selected {
+            return Ok(Fate::Begun(
+                GroupSpec::new(group_id, record.member_ids()).with_backup(begun),
+            ));
+        }
+        let message = format!(
+            "it is being restored from {begun}. To use another backup, run `raftctl delete-group \
+             {group_id}`, and name that with `raftctl restore --group {group_id} --backup`"
+        );
+        Err(Error::rejected(Code::GroupExists, message))
     }
 
     /// Gives each group as many members as it had voters, if the catalog has that many. It takes
@@ -137,12 +168,4 @@ struct Candidate {
     is_away: bool,
     replicas: usize,
     node_id: NodeId,
-}
-
-fn fate_of_record(group_id: GroupId, record: &Record) -> Fate {
-    let backup = &record.charter.backup;
-    match record.is_forming() && !backup.is_empty() {
-        true => Fate::Begun(GroupSpec::new(group_id, record.member_ids()).with_backup(backup)),
-        false => Fate::Exists,
-    }
 }

@@ -517,6 +517,10 @@ impl<C> Replica<C> {
                 return self.finish_forming().map(|()| true);
             }
         }
+        // Only a leader shows that a majority has the backup. A candidate may be the only one.
+        if matches!(self.phase, Phase::Fetching(_)) && !formation::is_from_leader(envelope) {
+            return Ok(false);
+        }
         let is_added = formation::join(&mut self.cx, peer, envelope)?;
         if is_added {
             self.start(|starter| starter.join())?;

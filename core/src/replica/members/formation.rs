@@ -603,7 +603,11 @@ pub fn join<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> 
 /// since they address only members of a committed configuration. Candidates matter because the
 /// leader that added a voter may fail before the voter hears of it, and its vote may be needed.
 pub fn names_a_member(envelope: &Envelope) -> bool {
-    use MessageType::{MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote};
-    let kinds = [MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote];
-    envelope.raft_type().is_some_and(|kind| kinds.contains(&kind))
+    use MessageType::{MsgRequestPreVote, MsgRequestVote};
+    is_from_leader(envelope)
+        || matches!(envelope.raft_type(), Some(MsgRequestPreVote | MsgRequestVote))
+}
+
+pub fn is_from_leader(envelope: &Envelope) -> bool {
+    matches!(envelope.raft_type(), Some(MessageType::MsgAppend | MessageType::MsgHeartbeat))
 }

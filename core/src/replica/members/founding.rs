@@ -4,7 +4,7 @@
 //! a founder waits for no other, and a majority of them is enough to serve. A directory founds a
 //! generation at most once: it keeps its log until it has a tombstone. Any other directory waits to
 //! be added. If the charter names a backup, a founder fetches that first. It joins the group like a
-//! new member if the others are quicker.
+//! new member if the others have elected a leader meanwhile.
 //!
 //! The id of a deleted group can be used again, with a higher generation. A replica ignores the
 //! messages of other generations, even before it has joined its own. One that the program has
