@@ -166,6 +166,7 @@ fn a_foreign_or_damaged_backup_is_reported_and_another_can_be_chosen() {
     site.start_on_new_disks("shop", 3);
     site.expect(&["restore", "--yes"], false, "is damaged");
     site.await_problem(ProblemKind::BackupUnavailable);
+    site.expect(&["restore", "--all", "--yes"], false, "is damaged");
     site.expect(&["restore", "--yes", "--backup", &intact.name], true, "is restored");
     assert_eq!(site.value().as_deref(), Some("intact"));
 }
@@ -221,6 +222,7 @@ fn an_archive_that_cannot_be_read_delays_a_new_group_but_not_one_that_exists() {
     site.start("shop", 1);
     site.await_problem(ProblemKind::BackupUnavailable);
     site.expect(&["health"], false, "503 Service Unavailable");
+    site.expect(&["restore", "--all", "--yes"], false, "503 Service Unavailable");
     archive.0.store(false, Ordering::Relaxed);
     site.store().put("key", "kept").wait().unwrap();
 

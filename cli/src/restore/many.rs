@@ -7,15 +7,14 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use libraft::catalog::{Fate, GroupSpec, Request, Selection};
-use libraft::{control, ProblemKind};
+use libraft::control;
 use serde_json::{json, Value};
 
 use super::{age_of, confirm_old_cluster_is_gone};
 use crate::arguments::{GroupTarget, Target};
-use crate::ask::{ask, each_group, session, whole_status, NodeError};
+use crate::ask::{ask, each_group, session, NodeError};
 use crate::catalog::{short_data, Catalog};
 use crate::failure::Verdict;
-use crate::status::groups;
 use crate::text::{explain, listed, number, shown, size, some_of, table, text, utc};
 use crate::Outcome;
 
@@ -44,20 +43,26 @@ struct Due {
     data: String,
 }
 
-/// Restores all groups of the catalog, if there is one, and those that wait on this node.
+/// Restores all groups of the catalog, if there is one, and those that have not formed on this node.
 pub fn all(target: &Target, before_seconds: Option<u64>, yes: bool) -> Outcome<()> {
     let catalog = Catalog::find(&target.directory)?;
     let mut plan = match &catalog {
         Some(catalog) => Plan::of(catalog, Selection::Newest { group_id: None, before_seconds })?,
         None => Plan::default(),
     };
-    let node = whole_status(&target.directory)?;
-    let runs = |id: &u64| groups(&node).iter().any(|group| group["status"]["group_id"] == *id);
-    plan.elsewhere.retain(|group_id| !runs(group_id));
-    let problems = node["health"]["problems"].as_array().into_iter().flatten();
-    for problem in problems.filter(|it| it["kind"] == json!(ProblemKind::AwaitsRestore)) {
-        let group_id = number(&problem["group_id"]);
+    let catalog_id = catalog.as_ref().map(Catalog::id_and_evictions).transpose()?.map(|it| it.0);
+    for running in each_group(&target.directory)? {
+        let running = running?;
+        let group_id = number(&running["status"]["group_id"]);
+        if number(&running["generation"]) != 0 || Some(group_id) == catalog_id {
+            continue;
+        }
+        plan.elsewhere.retain(|other| *other != group_id);
         plan.only_later.retain(|other| *other != group_id);
+        if number(&running["status"]["term"]) != 0 {
+            plan.existing.push(group_id);
+            continue;
+        }
         let find = control::Request::Restorable { group_id, backup: None, before_seconds };
         match ask(&target.directory, find) {
             Ok(backup) => plan.due.push(Due::of_program(group_id, backup)),
