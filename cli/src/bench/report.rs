@@ -100,7 +100,10 @@ impl<'a> Report<'a> {
         }
         match self.failures {
             0 => Ok(()),
-            count => Err(format!("{count} of the measurements failed: see FAILED above").into()),
+            count => Err(crate::failure::Verdict(format!(
+                "{count} of the measurements failed: see FAILED above"
+            ))
+            .into()),
         }
     }
 
