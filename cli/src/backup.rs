@@ -40,10 +40,12 @@ pub fn one(group: &GroupTarget, archive: Option<&Path>) -> Outcome<()> {
     Ok(())
 }
 
-/// One group that fails does not keep the others from their backups.
+/// One group that fails does not keep the others from their backups. A node that does not answer
+/// fails the command too, since it may run groups that no other knows of.
 pub fn all(target: &Target, archive: Option<&Path>) -> Outcome<()> {
     let (session, directory) = (session(&target.directory)?, archive.map(absolute).transpose()?);
-    let requests = requests(target, &session, directory)?;
+    let Survey { replicas, silent } = survey(&session)?;
+    let requests = requests(target, replicas, directory)?;
     let (waiting, results) = (Mutex::new(requests.into_iter()), Mutex::new(BTreeMap::new()));
     let next = || waiting.lock().next();
     let work = || {
@@ -66,9 +68,14 @@ pub fn all(target: &Target, archive: Option<&Path>) -> Outcome<()> {
             |(id, it): (u64, &Error)| json!({ "group_id": id, "error": shown(&it.message) });
         let backups: Value = results.values().flatten().map(json_of).collect();
         let failures: Value = failed.clone().map(failure).collect();
-        println!("{}", json!({ "backups": backups, "failures": failures }));
+        println!("{}", json!({ "backups": backups, "failures": failures, "silent_nodes": silent }));
     }
     let (failed, count): (Vec<u64>, _) = (failed.map(|(id, _)| id).collect(), results.len());
+    if failed.is_empty() && !silent.is_empty() {
+        let nodes = some_of(&silent);
+        let why = format!("{count} groups are backed up, but none that only the nodes {nodes} run");
+        return Err(Verdict(why).into());
+    }
     if failed.is_empty() {
         explain(target.json, &format!("all {count} groups are backed up"));
         return Ok(());
@@ -80,24 +87,19 @@ pub fn all(target: &Target, archive: Option<&Path>) -> Outcome<()> {
 /// What to ask for each group of the cluster, apart from the catalog.
 fn requests(
     target: &Target,
-    session: &Session,
+    mut replicas: Vec<Replica>,
     directory: Option<String>,
 ) -> Outcome<BTreeMap<u64, libraft::Result<Request>>> {
-    let Answer::Node { node, .. } = session.ask(Request::Node).map_err(NodeError)? else {
-        return Err(unexpected().into());
-    };
     let catalog = Catalog::find(&target.directory)?;
     let recorded = catalog.as_ref().map(Catalog::list).transpose()?.unwrap_or_default();
     let unreachable = || Err(Error::rejected(Code::Unreachable, "no node that answers runs it"));
     let mut requests: BTreeMap<_, _> =
         recorded.iter().map(|it| (it.group_id, unreachable())).collect();
 
-    let mut replicas = replicas(session, node.node_id, &node.address)?;
     // The last one counts. A leader shows the backup in its status, but only this node has the
     // directory.
-    let uses_directory = |node_id| directory.is_some() && node_id == node.node_id;
-    replicas.sort_by_key(|it| (uses_directory(it.node_id), it.hosted.ready, it.hosted.leads));
-    for Replica { node_id, address, hosted } in replicas {
+    replicas.sort_by_key(|it| (directory.is_some() && it.is_own, it.hosted.ready, it.hosted.leads));
+    for Replica { node_id, address, is_own, hosted } in replicas {
         let HostedReplica { group_id, generation, .. } = hosted;
         // A replica of a deleted group may still run for a moment.
         if generation != 0 && catalog.is_some() && !requests.contains_key(&group_id) {
@@ -107,9 +109,7 @@ fn requests(
             None => {
                 Ok(Request::ToNode { node_id, address, command: NodeCommand::Backup(group_id) })
             }
-            Some(_) if node_id == node.node_id => {
-                Ok(Request::Backup { group_id, directory: directory.clone() })
-            }
+            Some(_) if is_own => Ok(Request::Backup { group_id, directory: directory.clone() }),
             Some(_) => {
                 let message = "it runs only on other nodes, which write only to their `backup_to`";
                 Err(Error::rejected(Code::GroupNotFound, message))
@@ -126,31 +126,42 @@ fn requests(
 struct Replica {
     node_id: u64,
     address: String,
+    is_own: bool,
     hosted: HostedReplica,
 }
 
-/// The replicas on a node, on the other members of its groups, on those of their groups, and so on.
-fn replicas(session: &Session, own_id: u64, own_address: &str) -> Outcome<Vec<Replica>> {
-    let (mut replicas, mut known) = (Vec::new(), BTreeSet::from([own_id]));
-    let mut waiting = vec![(own_id, own_address.to_string())];
+#[derive(Default)]
+struct Survey {
+    replicas: Vec<Replica>,
+    /// The nodes that are down, or share no group with this one, and so tell it nothing.
+    silent: Vec<u64>,
+}
+
+/// Asks this node for its replicas, and then each member of a group that an answer names.
+fn survey(session: &Session) -> Outcome<Survey> {
+    let Answer::Node { node, .. } = session.ask(Request::Node).map_err(NodeError)? else {
+        return Err(unexpected().into());
+    };
+    let (mut survey, mut known) = (Survey::default(), BTreeSet::from([node.node_id]));
+    let mut waiting = vec![(node.node_id, node.address.clone())];
     while let Some((node_id, address)) = waiting.pop() {
-        let command = NodeCommand::Hosted;
+        let (command, is_own) = (NodeCommand::Hosted, node_id == node.node_id);
         let request = Request::ToNode { node_id, address: address.clone(), command };
         let hosted = match session.ask(request) {
             Ok(Answer::Hosted(hosted)) => hosted,
             Ok(_) => return Err(unexpected().into()),
-            Err(error) if node_id == own_id => return Err(NodeError(error).into()),
+            Err(error) if is_own => return Err(NodeError(error).into()),
             Err(error) => {
-                let cause = shown(&error.message);
-                eprintln!("groups that only node {node_id} runs are not backed up: {cause}");
+                eprintln!("node {node_id} has not named its groups: {}", shown(&error.message));
+                survey.silent.push(node_id);
                 continue;
             }
         };
         waiting.extend(hosted.nodes.into_iter().filter(|(other, _)| known.insert(*other)));
-        let replica = |hosted| Replica { node_id, address: address.clone(), hosted };
-        replicas.extend(hosted.replicas.into_iter().map(replica));
+        let replica = |hosted| Replica { node_id, address: address.clone(), is_own, hosted };
+        survey.replicas.extend(hosted.replicas.into_iter().map(replica));
     }
-    Ok(replicas)
+    Ok(survey)
 }
 
 fn back_up(session: &Session, request: Request) -> libraft::Result<Backup> {

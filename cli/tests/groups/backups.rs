@@ -49,10 +49,12 @@ fn without_a_catalog_the_groups_of_other_nodes_are_found_through_their_members()
         members.iter().for_each(|node_id| drop(cluster.start_group(*node_id, group_id, members)));
         members.iter().for_each(|node_id| drop(cluster.write(*node_id, group_id, "kept")));
     }
-    assert_eq!(group_ids(&cluster.json(1, "backup --all")["backups"]), [7, 8, 9]);
-    let output = cluster.refused(1, &format!("backup --all {}", cluster.directory(5).display()));
+    assert_eq!(group_ids(&cluster.json(2, "backup --all")["backups"]), [7, 8, 9]);
+    // Node 3 shares no group with node 1.
+    assert!(cluster.refused(1, "backup --all").contains("none that only the nodes 3 run"));
+    let output = cluster.refused(2, &format!("backup --all {}", cluster.directory(5).display()));
     assert!(
-        output.contains("the state of group 7") && output.contains("2 of 3 groups"),
+        output.contains("the state of group 7") && output.contains("1 of 3 groups"),
         "{output}"
     );
 }

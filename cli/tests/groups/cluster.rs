@@ -112,8 +112,10 @@ impl Cluster {
     /// Has room for the nodes 1 to 6, and opens none.
     pub fn new(name: &str) -> Cluster {
         let name = format!("groups-{name}-{}", std::process::id());
+        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+        std::fs::create_dir_all(&folder).expect("the folder is made");
         Cluster {
-            folder: PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name),
+            folder,
             key: libraft::generate_cluster_key().expect("a key is made"),
             ports: (0..6).map(|_| Port::reserve().expect("a port is free")).collect(),
             nodes: BTreeMap::new(),
@@ -327,8 +329,9 @@ impl Cluster {
     }
 
     pub fn json(&self, node_id: u64, words: &str) -> Value {
-        let output = self.raftctl(node_id, &format!("{words} --json"));
-        serde_json::from_str(&output).unwrap_or_else(|_| panic!("{words}: {output}"))
+        let output = self.output(node_id, &format!("{words} --json"));
+        let json = serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success());
+        json.unwrap_or_else(|| panic!("{words}: {output:?}"))
     }
 
     /// Repeats a command until it prints this text. Returns its output.

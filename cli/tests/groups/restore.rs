@@ -112,10 +112,9 @@ fn ids(cluster: &Cluster, node_id: u64) -> Vec<u64> {
     groups(cluster, node_id).iter().filter_map(|group| group["group_id"].as_u64()).collect()
 }
 
-/// The summary of a restore that has succeeded. Its plan and its progress follow that.
+/// The summary of a restore that has succeeded.
 fn restore(cluster: &Cluster, node_id: u64, words: &str) -> Value {
-    let output = cluster.raftctl(node_id, &format!("restore {words} --yes --json"));
-    serde_json::from_str(output.lines().next().unwrap_or("")).expect("it is JSON")
+    cluster.json(node_id, &format!("restore {words} --yes"))
 }
 
 #[test]
@@ -214,7 +213,7 @@ fn a_restore_outlasts_its_quickest_founder_and_passes_for_no_other_restore() {
     let spec = GroupSpec::new(7, [4, 5, 6]).with_backup(&newest.name);
     new.catalog(4).create_group(spec).on_complete(drop).unwrap();
     // The others do not give up their backups for a candidate, which might be all that has one.
-    new.until(4, "health", "group 7: there is no leader");
+    new.until(4, "health", "#no_leader");
 
     for other in [format!("--backup {}", older.name), "--before 2001-01-01T00:00".to_string()] {
         let output = new.refused(4, &format!("restore --group 7 {other} --yes"));
