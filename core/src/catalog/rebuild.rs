@@ -9,18 +9,15 @@ use super::machine::{command_of, entry_of, state_of};
 use super::state::{Command, Rebuilt, State};
 use crate::machine::MachineError;
 use crate::types::charter::{Generation, Site};
-use crate::{Bytes, Code, Error, GroupId, Index, NodeId, Result};
+use crate::{Bytes, Code, Error, GroupId, Index, Result};
 
-/// What a copy of the catalog knows, as far as a recovery needs it.
+/// What a copy of the catalog knows, without its moves and evictions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing {
     pub groups: BTreeMap<GroupId, Listed>,
     /// The last generation of each id whose deletion has not been completed everywhere.
     pub deletions: BTreeMap<GroupId, Generation>,
     pub last_generation: Generation,
-    /// The generation and the `data` of the state that each node may have under an id. The program
-    /// has one even for a replica that has not joined its group, and so has no log.
-    pub states: BTreeMap<GroupId, BTreeMap<NodeId, (Generation, Bytes)>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,17 +61,7 @@ impl Replay {
             let last = deletions.entry(group_id).or_default();
             *last = generation.max(*last);
         }
-        // An id does not start on a node before its evictions are done, so the oldest one counts.
-        let mut states = BTreeMap::<GroupId, BTreeMap<_, _>>::new();
-        let listed = state.records().map(|(group_id, record)| record.to_public(group_id));
-        for group in state.evicted_replicas().chain(listed) {
-            let of_id = states.entry(group.group_id).or_default();
-            for node_id in group.members.into_iter().chain(group.leaving) {
-                of_id.entry(node_id).or_insert((group.generation, group.data.clone()));
-            }
-        }
-        let last_generation = state.last_generation();
-        Listing { groups: groups.collect(), deletions, last_generation, states }
+        Listing { groups: groups.collect(), deletions, last_generation: state.last_generation() }
     }
 }
 

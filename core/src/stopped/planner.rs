@@ -47,8 +47,7 @@ pub fn plan(inventories: &[Inventory], lost: &[NodeId]) -> Result<Plan> {
     ids.extend(copies.ids());
     let (mut records, mut last_generation) = (Vec::new(), copies.last_generation());
     for group_id in ids {
-        let (decision, mut record) = planner.rebuild(group_id, &copies)?;
-        record.evictions.extend(planner.states_without_a_log(&record, &copies));
+        let (decision, record) = planner.rebuild(group_id, &copies)?;
         last_generation = last_generation.max(decision.generation);
         groups.push(decision);
         records.push(record);
@@ -215,23 +214,6 @@ impl<'a> Planner<'a> {
         record.leaving = self.leaving(&holders, &decision, &voters);
         record.members = voters;
         Ok((Decision { evicted, ..decision }, record))
-    }
-
-    /// Evicts the states that only the catalog knows of, unless their replicas are to run again.
-    fn states_without_a_log(&self, new: &Rebuilt, copies: &Copies<'_>) -> Vec<(NodeId, Eviction)> {
-        let states = copies.newest.and_then(|(_, listing)| listing.states.get(&new.group_id));
-        let eviction = |inventory: &Inventory| {
-            let node_id = inventory.node_id();
-            let (generation, data) = states?.get(&node_id)?.clone();
-            let knows_better = inventory.groups.get(&new.group_id).is_some_and(|it| {
-                it.replica.is_some() || it.undeleted_state.is_some() || it.generation > generation
-            });
-            let mut nodes = new.members.iter().map(|it| &it.node_id).chain(&new.leaving);
-            let runs = new.charter.as_ref().is_some_and(|it| it.generation == generation)
-                && nodes.any(|it| *it == node_id);
-            (!knows_better && !runs).then_some((node_id, Eviction { generation, data }))
-        };
-        self.survivors.inventories.iter().copied().filter_map(eviction).collect()
     }
 
     /// The other nodes that run a group until it has settled, and then delete their replicas. A

@@ -49,6 +49,13 @@ impl World {
         };
         let mut books = ledger.open();
         books.listed = None;
+        // No inventory shows a replica that has not joined its group. Its state, which is empty,
+        // may never be deleted.
+        books.states.retain(|(place, _), state| {
+            let Some((_, logs)) = survivors.iter().find(|it| it.0 == *place) else { return true };
+            let mut logs = logs.iter().map(|held| &held.group);
+            state.is_evicted || logs.any(|log| log.group_id == state.alias && !log.meta.is_empty())
+        });
         for (alias, generation) in &mut books.generations {
             if generation.known_from.take().is_some_and(knows) {
                 self.hub.count("recovery: groups and deletions that must stay known");
