@@ -15,7 +15,7 @@ impl<C> Replica<C> {
                 if !beginning.on_fetched(cx, result) {
                     return Ok(());
                 }
-                let unformed = founding::start(cx, &charter)?;
+                let unformed = founding::proceed(cx, &charter)?;
                 self.enter_unformed(unformed)
             }
             _ => Ok(()),

@@ -49,6 +49,12 @@ pub fn supersedes<C>(cx: &mut Context<C>, charter: &Charter) -> Result<bool> {
 pub fn start<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
     let (generation, expects_empty_machine) = (charter.generation, cx.has_on_disk_machine());
     cx.meta = Meta { generation, expects_empty_machine, ..Meta::new(cx.options.incarnation) };
+    proceed(cx, charter)
+}
+
+/// The rest of [`start`], which a founder repeats when it has fetched its backup. Its state machine
+/// may have opened meanwhile.
+pub fn proceed<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
     let own = charter.founders.iter().position(|founder| {
         founder.node_id == cx.node_id() && Uuid(founder.incarnation) == cx.options.incarnation
     });
