@@ -68,6 +68,9 @@ impl World {
     }
 
     fn wrong_members(&self, group: &CatalogGroup) -> Option<String> {
+        if group.lost {
+            return Some(format!("group id {} is lost", group.group_id));
+        }
         let alias = alias_of(group);
         let Some(led) = self.led(alias as usize - 1) else {
             return Some(format!("group {alias} has no leader: {group:?}"));

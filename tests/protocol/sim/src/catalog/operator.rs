@@ -188,6 +188,9 @@ impl World {
             if group.lost {
                 self.hub.count("recovery: lost groups deleted");
                 desk.delete(group.group_id);
+            } else if self.is_noted_as_deleted(&group) {
+                self.hub.count("recovery: forgotten deletions repeated");
+                desk.delete(group.group_id);
             } else if self.is_stuck_for_long(alias_of(&group) as usize - 1) {
                 self.hub.count("lost majorities");
                 match self.random.once_in(2) {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use libraft::backup::Archive;
-use libraft::catalog::{Fate, GroupSpec, Request, Selection};
+use libraft::catalog::{CatalogGroup, Fate, GroupSpec, Request, Selection};
 use libraft::ids::GroupId;
 use libraft::{Backup, Code, GroupOptions, Storage};
 
@@ -85,6 +85,12 @@ impl World {
     /// A catalog that was recovered may have lost a deletion before its note.
     fn may_forget_deletions(&self) -> bool {
         !self.groups[0].recovered.is_empty()
+    }
+
+    /// Whether the archive refuses the backups of a group that a recovery has brought back.
+    pub(super) fn is_noted_as_deleted(&self, group: &CatalogGroup) -> bool {
+        let note = format!("backups/{}/deleted-{}", group.group_id, group.generation);
+        self.may_forget_deletions() && self.archive.get(&note, &mut Vec::new()).unwrap_or(false)
     }
 
     /// Ends a healed world, whose groups have settled: they must outlast the loss of all disks.
