@@ -101,10 +101,12 @@ pub fn text(value: &Value) -> &str {
 }
 
 pub fn size(bytes: u64) -> String {
-    let mebibytes = bytes as f64 / f64::from(1 << 20);
-    match mebibytes {
-        small if small < 1024.0 => format!("{small:.1} MiB"),
-        large => format!("{:.1} GiB", large / 1024.0),
+    let in_units = |shift: u32| bytes as f64 / f64::from(1 << shift);
+    match bytes {
+        ..0x400 => format!("{bytes} B"),
+        0x400..0x10_0000 => format!("{:.1} KiB", in_units(10)),
+        0x10_0000..0x4000_0000 => format!("{:.1} MiB", in_units(20)),
+        _ => format!("{:.1} GiB", in_units(30)),
     }
 }
 

@@ -120,7 +120,8 @@ fn an_operator_can_delete_from_a_full_store_and_raise_its_quota() {
     assert_eq!(put(number).0, 0);
     let status = site.run(&["status"]).1;
     assert!(
-        status.contains("group 7: the store has 8 keys, and uses 0.0 MiB of 0.1 MiB ("),
+        status.contains("group 7: the store has 8 keys, and uses ")
+            && status.contains(" KiB of 78.1 KiB ("),
         "{status}"
     );
     let [status, store] = ["status", "store"].map(|it| site.run(&[it, "--json"]).1);
