@@ -2,6 +2,7 @@
 
 use libraft::catalog::CatalogGroup;
 use libraft::ids::GroupId;
+use libraft::log::RecoveredGroup;
 use libraft::replica::is_tombstone;
 use libraft::snapshot::Manifest;
 use libraft::MemberRole;
@@ -59,7 +60,7 @@ impl World {
             return Some(format!("node {} does not serve", node.index + 1));
         }
         let on_node = |node: &Node| {
-            let wrong = |id| wrong_replica(&ledger, node, id, &listed);
+            let wrong = |id| wrong_replica(&ledger, node, id, &listed, self.was_recovered());
             let what = IDS.into_iter().find_map(wrong).or_else(|| self.problem_of(node))?;
             Some(format!("{} {what}", node.place()))
         };
@@ -102,6 +103,7 @@ fn wrong_replica(
     node: &Node,
     id: GroupId,
     listed: &[CatalogGroup],
+    was_recovered: bool,
 ) -> Option<String> {
     let (place, running) = (node.place(), node.running.as_ref()?);
     let is_own = |it: &&CatalogGroup| it.group_id == id && it.members.contains(&place.node_id);
@@ -114,7 +116,11 @@ fn wrong_replica(
     if runs {
         return None;
     }
-    if running.stepped.recovered().any(|held| held.group_id == id && !is_tombstone(held)) {
+    // A recovery leaves the empty log of a replica that had not joined its group.
+    let is_left = |held: &RecoveredGroup| {
+        held.group_id == id && !is_tombstone(held) && !(was_recovered && held.meta.is_empty())
+    };
+    if running.stepped.recovered().any(is_left) {
         return Some(format!("keeps a log of {id}"));
     }
     let is_of_group = |(path, _): &(String, u64)| {

@@ -69,7 +69,7 @@ impl World {
     fn restore_group(&mut self, desk: &Desk, spec: GroupSpec, backup: &Backup) {
         let source = alias_in(&backup.data);
         let is_deleted = desk.ledger.open().generations[&source].is_deleted;
-        let stays_deleted = is_deleted && !self.may_forget_deletions();
+        let stays_deleted = is_deleted && !self.was_recovered();
         let spec = self.enlist(desk, spec, Some(backup));
         let (alias, hub) = (alias_in(&spec.data), self.hub.clone());
         let restoring = desk.catalog.serve(&Request::Restore(spec));
@@ -83,14 +83,14 @@ impl World {
     }
 
     /// A catalog that was recovered may have lost a deletion before its note.
-    fn may_forget_deletions(&self) -> bool {
+    pub(super) fn was_recovered(&self) -> bool {
         !self.groups[0].recovered.is_empty()
     }
 
     /// Whether the archive refuses the backups of a group that a recovery has brought back.
     pub(super) fn is_noted_as_deleted(&self, group: &CatalogGroup) -> bool {
         let note = format!("backups/{}/deleted-{}", group.group_id, group.generation);
-        self.may_forget_deletions() && self.archive.get(&note, &mut Vec::new()).unwrap_or(false)
+        self.was_recovered() && self.archive.get(&note, &mut Vec::new()).unwrap_or(false)
     }
 
     /// Ends a healed world, whose groups have settled: they must outlast the loss of all disks.
@@ -159,7 +159,7 @@ impl World {
             let newest = Archive::new(&self.archive).newest(id, None);
             let newest = newest.map(|backup| backup.map(|it| alias_in(&it.data)));
             let is_right = newest.as_ref().is_ok_and(|newest| *newest == wanted)
-                || wanted.is_none() && self.may_forget_deletions();
+                || wanted.is_none() && self.was_recovered();
             (!is_right).then(|| format!("the archive has {newest:?} for {id}, not {wanted:?}"))
         })
     }
