@@ -187,6 +187,16 @@ fn restore_from_does_not_bypass_the_backups_that_were_made_since() {
     assert_eq!(site.value().as_deref(), Some("since"));
 }
 
+#[test]
+#[cfg(target_os = "linux")]
+fn a_mount_point_in_which_no_archive_can_be_created_does_not_pass_for_an_empty_one() {
+    let mut site = Site::new("unmounted");
+    // Not even root can create a folder there.
+    site.options.backup_to = Some(Arc::new(DirectoryStorage::at("/proc").unwrap()));
+    site.start("shop", 1);
+    site.await_problem(ProblemKind::BackupUnavailable);
+}
+
 /// An archive that keeps nothing, and cannot be listed while the flag is set.
 struct Unreliable(AtomicBool);
 

@@ -382,9 +382,11 @@ impl Storage for DirectoryStorage {
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
-        let (root, top) = (Path::new(""), prefix.trim_end_matches('/'));
+        let top = prefix.trim_end_matches('/');
         if !self.is_exclusive {
             // A folder that cannot even be created is out of order, and must not pass for empty.
+            // For an archive, that includes a bare mount point.
+            let root = Path::new(if Path::new(top).starts_with(ARCHIVE) { ARCHIVE } else { "" });
             (self.check_owner)()?;
             self.on_disk("create", root, self.disk.create_dir(root))?;
         }
