@@ -174,7 +174,7 @@ fn verify(target: &ArchiveTarget) -> Outcome<()> {
         println!("{} were read: every backup can be restored", size(bytes));
     } else {
         damage.iter().for_each(|error| println!("{error}"));
-        println!("If the newest backup of a group is damaged, remove its chain and back up again.");
+        println!("Remove no chain until a later one is intact: its other backups may be usable.");
     }
     match damage.len() {
         0 => Ok(()),

@@ -61,8 +61,8 @@ impl Outset {
     /// a newer one.
     pub(crate) fn check(&self, formation: Uuid, index: Index) -> Result<()> {
         if self.listing.is_deleted(generation_of(formation)) {
-            let message = "the archive notes this generation of the group as deleted: delete the \
-                           group, or use another archive";
+            let message = "the archive notes this generation of the group as deleted, and a \
+                           recovery has brought it back: copy what you need, and delete it";
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
         let own = self.listing.places().rfind(|place| place.chain.formation == formation);
