@@ -10,9 +10,9 @@ use libraft::catalog::{Fate, GroupSpec, Request, Selection};
 use libraft::control;
 use serde_json::{json, Value};
 
-use super::{age_of, confirm_old_cluster_is_gone};
+use super::{age_of, begin, confirm_old_cluster_is_gone};
 use crate::arguments::{GroupTarget, Target};
-use crate::ask::{ask, each_group, session, NodeError};
+use crate::ask::{ask, each_group};
 use crate::catalog::{short_data, Catalog};
 use crate::failure::Verdict;
 use crate::text::{explain, listed, number, shown, size, some_of, table, text, utc};
@@ -27,6 +27,7 @@ struct Plan {
     due: Vec<Due>,
     existing: Vec<u64>,
     only_later: Vec<u64>,
+    deleted: Vec<u64>,
     /// No catalog has created these, and they do not run on this node.
     elsewhere: Vec<u64>,
     failures: BTreeMap<u64, String>,
@@ -154,9 +155,7 @@ impl Due {
         if let Some((request, catalog)) = self.request.as_ref().zip(catalog) {
             return catalog.call(request).map(drop);
         }
-        let (group_id, backup) = (self.group_id, Some(text(&self.backup["name"]).to_string()));
-        let begun = session(&target.directory)?.ask(control::Request::Begin { group_id, backup });
-        Ok(begun.map(drop).map_err(NodeError)?)
+        begin(target, self.group_id, Some(text(&self.backup["name"]).to_string()))
     }
 }
 
@@ -177,7 +176,7 @@ impl Plan {
                     plan.due.push(Due::of_catalog(spec, Value::Null, Request::Restore));
                 }
                 Fate::Exists => plan.existing.push(group_id),
-                Fate::NoBackup => {}
+                Fate::NoBackup => plan.deleted.push(group_id),
                 Fate::OnlyLater => plan.only_later.push(group_id),
                 Fate::Ordinary => plan.elsewhere.push(group_id),
                 Fate::Fails(error) => drop(plan.failures.insert(group_id, shown(&error.message))),
@@ -192,7 +191,7 @@ impl Plan {
             confirm_old_cluster_is_gone(target, yes, "restore")?;
         }
         let restored = self.carry_out(target, catalog)?;
-        let Plan { existing, only_later, elsewhere, failures, .. } = self;
+        let Plan { existing, only_later, deleted, elsewhere, failures, .. } = self;
         match target.json {
             true => {
                 let failed =
@@ -201,6 +200,7 @@ impl Plan {
                     "restored": restored,
                     "existing": existing,
                     "only_later": only_later,
+                    "deleted": deleted,
                     "elsewhere": elsewhere,
                     "failed": Vec::from_iter(failed),
                 });
@@ -232,7 +232,8 @@ impl Plan {
         let remarks = [
             (&fewer, "Fewer voters than before, since the catalog has no more nodes"),
             (&self.existing, "Left as they are, since they exist"),
-            (&self.only_later, "Left out, since all their backups are later"),
+            (&self.only_later, "Left out, since their backups are later, or of a deleted group"),
+            (&self.deleted, "Left out, since they were deleted (--backup restores such a group)"),
             (&self.elsewhere, "Not of the catalog, so repeat this on their initial members"),
         ];
         for (ids, remark) in remarks.into_iter().filter(|(ids, _)| !ids.is_empty()) {

@@ -140,7 +140,8 @@ fn all_groups_that_were_not_deleted_come_back_on_other_nodes() {
     assert_eq!(restore(&new, 4, "--group 8")["restored"], json!([8]));
     new.write(4, 8, "newer");
     assert!(new.refused(4, "restore --group 8 --yes").contains("exists"));
-    assert_eq!(restore(&new, 5, "--all")["restored"], json!([7, 9, 10]));
+    let summary = restore(&new, 5, "--all");
+    assert_eq!((&summary["restored"], &summary["deleted"]), (&json!([7, 9, 10]), &json!([11])));
     assert_eq!(restore(&new, 6, "--all")["restored"], json!([]));
 
     let placed: Vec<Value> =
@@ -243,6 +244,8 @@ fn a_program_that_clones_at_every_start_displaces_no_backup() {
     assert_eq!(new.read(4, 8), "newest");
 
     let third = after_disaster(new, "template-third", &bucket);
+    let mistyped = third.refused(4, &format!("restore --group 8 --backup {} --yes", template.name));
+    assert!(mistyped.contains("that backup is of group 7"), "{mistyped}");
     restore(&third, 4, &format!("--group 8 --backup {}", older.name));
     assert_eq!(third.read(4, 8), "older");
 }

@@ -22,7 +22,7 @@ const LOOKUPS_MAX: usize = 8;
 pub enum Selection {
     /// The newest of one group or of all, optionally before a Unix time.
     Newest { group_id: Option<GroupId>, before_seconds: Option<u64> },
-    /// This one, also if it is of another id or of a deleted group.
+    /// This one, also if the group was deleted.
     Named { group_id: GroupId, backup: String },
 }
 
@@ -80,7 +80,15 @@ impl Agent {
         let backup = match *selection {
             Selection::Named { ref backup, .. } => {
                 let name = backup.clone();
-                self.with_archive(move |archive| archive.describe(&name)).await?
+                let backup = self.with_archive(move |archive| archive.describe(&name)).await?;
+                if backup.group_id != group_id {
+                    let message = format!(
+                        "that backup is of group {}. To clone it, use `raftctl create --backup`",
+                        backup.group_id
+                    );
+                    return Err(Error::rejected(Code::InvalidArgument, message));
+                }
+                backup
             }
             Selection::Newest { before_seconds, .. } => {
                 let deleted = self.unnoted_deletion(group_id);
