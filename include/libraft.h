@@ -291,8 +291,8 @@
 // This replica was removed from the group. If its node is added again, the replica resumes
 // automatically.
 #define LIBRAFT_ERR_REMOVED 307
-// The group would begin empty, although the catalog's archive has backups of its id. An
-// operator must restore it, or start it empty.
+// The catalog's archive has backups of the group's id, and the group would not begin with the
+// newest. An operator must restore it, or start it empty.
 #define LIBRAFT_ERR_BACKUPS_EXIST 308
 // A file could not be read or written.
 #define LIBRAFT_ERR_IO 401
@@ -492,7 +492,7 @@
 #define LIBRAFT_PROBLEM_MACHINE_LINGERS 509
 // The catalog has not started the groups of this node yet.
 #define LIBRAFT_PROBLEM_CATALOG_STARTING 601
-// The catalog lists groups of which no replica has survived.
+// The catalog has lost groups, and no node runs them.
 #define LIBRAFT_PROBLEM_GROUPS_LOST 602
 // The catalog has given this node the group, but the program has started that id itself.
 #define LIBRAFT_PROBLEM_ID_IN_USE 603

@@ -72,8 +72,8 @@ enum class Code : std::int32_t {
   /// This replica was removed from the group. If its node is added again, the replica resumes
   /// automatically.
   removed = LIBRAFT_ERR_REMOVED,
-  /// The group would begin empty, although the catalog's archive has backups of its id. An operator
-  /// must restore it, or start it empty.
+  /// The catalog's archive has backups of the group's id, and the group would not begin with the
+  /// newest. An operator must restore it, or start it empty.
   backups_exist = LIBRAFT_ERR_BACKUPS_EXIST,
   /// A file could not be read or written.
   io = LIBRAFT_ERR_IO,
@@ -256,7 +256,7 @@ enum class ProblemKind : std::int32_t {
   machine_lingers = LIBRAFT_PROBLEM_MACHINE_LINGERS,
   /// The catalog has not started the groups of this node yet.
   catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
-  /// The catalog lists groups of which no replica has survived.
+  /// The catalog has lost groups, and no node runs them.
   groups_lost = LIBRAFT_PROBLEM_GROUPS_LOST,
   /// The catalog has given this node the group, but the program has started that id itself.
   id_in_use = LIBRAFT_PROBLEM_ID_IN_USE,

@@ -158,7 +158,10 @@ impl Cluster {
         let mut cluster = Cluster::new(test);
         (cluster.name, cluster.voters, cluster.archive) = (name, voters, Some(archive.clone()));
         voters.into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
-        voters.into_iter().for_each(|node_id| cluster.until_healthy(node_id));
+        // It is not healthy while it lacks the groups of the archive.
+        for node_id in voters {
+            cluster.catalog(node_id).wait_ready(Duration::from_secs(60)).wait().expect("it serves");
+        }
         cluster
     }
 

@@ -127,6 +127,7 @@ fn all_groups_that_were_not_deleted_come_back_on_other_nodes() {
     old.raftctl(2, "delete-group 11 --yes");
     let new = after_disaster(old, "all-new", &bucket);
 
+    new.until(5, "health", "`backup_to` has group 7");
     // The program creates its groups at every start.
     let refusal = new.catalog(4).create_group(GroupSpec::new(7, [4, 5, 6])).wait().unwrap_err();
     assert_eq!(refusal.code, Code::BackupsExist);

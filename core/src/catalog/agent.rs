@@ -63,6 +63,8 @@ pub struct Work {
     pub failures: BTreeMap<GroupId, Error>,
     /// Why the leader's last attempt to note a deletion has failed.
     pub unnoted: Option<Problem>,
+    /// A group that the archive had, and the catalog lacked, when this node last looked.
+    pub missing: Option<GroupId>,
     pub transit: Transit,
     /// The tasks of [`Agent::attend`].
     duties: BTreeSet<(GroupId, Duty)>,
@@ -300,6 +302,10 @@ impl Agent {
         problems.extend(self.lost_groups());
         let work = self.work.lock();
         let has_deletions = self.applied.state().deletions().next().is_some();
+        let missing = work.missing.filter(|id| self.applied.state().record(*id).is_none());
+        problems.extend(missing.map(|id| {
+            ProblemKind::GroupsLost.with(format!("`backup_to` has group {id}, and perhaps more"))
+        }));
         problems.extend(work.unnoted.clone().filter(|_| has_deletions));
         let in_transit =
             work.is_current.then(|| work.transit.groups(&self.applied.state(), &self.node, now));

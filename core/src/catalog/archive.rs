@@ -3,6 +3,7 @@
 //! The catalog has no backup of its own: each backup describes its group, and the archive has a
 //! note of each deletion. A deletion stays in the catalog's state until that note is stored.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::agent::{Agent, Duty};
@@ -11,12 +12,16 @@ use crate::backup::{Archive, Backup};
 use crate::deliberate::{is_on, Bug};
 use crate::os::memory::Buffer;
 use crate::runtime::Lane;
+use crate::store::waiting::unless;
 use crate::types::charter::{Generation, GENERATION_MAX};
 use crate::{Code, Error, GroupId, Pending, ProblemKind, Result, Role};
 
 /// No clock and no archive may claim a higher generation, or they could use all of them up.
 pub const CLOCK_GENERATION_MAX: Generation = GENERATION_MAX / 2;
 const ARCHIVE_GENERATION_MAX: Generation = GENERATION_MAX / 4 * 3;
+
+/// How many election timeouts pass before the archive is asked again for a group that is missing.
+const MISSING_ELECTIONS: u32 = 10;
 
 /// What the archive has of a group id.
 #[derive(Default)]
@@ -130,6 +135,44 @@ pub fn of_cluster(backup: Backup, cluster: &str) -> Result<Backup> {
         backup.name, backup.cluster
     );
     Err(Error::rejected(Code::WrongIdentity, message))
+}
+
+/// A catalog without any group may have lost them with all disks. It then reports those of the
+/// archive, for as long as it lacks them.
+pub async fn watch_missing(agent: &Agent) {
+    if agent.archive.is_none() || agent.applied.state().records().next().is_some() {
+        return;
+    }
+    let interval = MISSING_ELECTIONS * agent.node.options().election_timeout();
+    let pause = || async {
+        let slept = unless(agent.applied.ended.wait(), agent.scheduler.sleep(interval)).await;
+        matches!(slept, Ok(Ok(())))
+    };
+    let mut ids = loop {
+        match agent.with_archive(|archive| archive.groups()).await {
+            Ok(ids) => break VecDeque::from(ids),
+            Err(_) if pause().await => {}
+            Err(_) => return,
+        }
+    };
+    while let Some(&group_id) = ids.front() {
+        let has_record = agent.applied.state().record(group_id).is_some();
+        let is_missing = match has_record {
+            true => Ok(false),
+            // Generation 0 is that of a group which the program starts itself.
+            false => agent.past_of(group_id).await.map(|it| it.has_backups && it.generation != 0),
+        };
+        match is_missing {
+            Ok(false) => drop(ids.pop_front()),
+            unsure_or_missing => {
+                agent.work.lock().missing = unsure_or_missing.is_ok().then_some(group_id);
+                if !pause().await {
+                    return;
+                }
+            }
+        }
+    }
+    agent.work.lock().missing = None;
 }
 
 /// Makes sure that the catalog's leader notes the deletions whose callers have not.

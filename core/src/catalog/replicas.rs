@@ -20,7 +20,7 @@ use std::sync::Arc;
 use futures_channel::oneshot;
 
 use super::agent::{Agent, Work};
-use super::archive::begin_noting;
+use super::archive::{begin_noting, watch_missing};
 use super::due::Due;
 use super::group::{CatalogGroup, DeferredFactory};
 use super::state::{Command, Eviction, Record, State};
@@ -438,6 +438,7 @@ async fn catch_up(agent: Arc<Agent>) {
     }
     agent.caught_up.set();
     agent.applied.make_due([]);
+    watch_missing(&agent).await;
 }
 
 /// Makes all replicas due when this node is removed from the catalog, and when it is added again.

@@ -187,7 +187,7 @@ table! {
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.
         #[severity(Unready)] CatalogStarting = 601,
-        /// The catalog lists groups of which no replica has survived.
+        /// The catalog has lost groups, and no node runs them.
         #[severity(Warning)] GroupsLost = 602,
         /// The catalog has given this node the group, but the program has started that id itself.
         #[severity(Unready)] IdInUse = 603,

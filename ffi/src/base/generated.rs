@@ -193,8 +193,8 @@ pub const LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT: i32 = 306;
 /// automatically.
 pub const LIBRAFT_ERR_REMOVED: i32 = 307;
 
-/// The group would begin empty, although the catalog's archive has backups of its id. An
-/// operator must restore it, or start it empty.
+/// The catalog's archive has backups of the group's id, and the group would not begin with the
+/// newest. An operator must restore it, or start it empty.
 pub const LIBRAFT_ERR_BACKUPS_EXIST: i32 = 308;
 
 /// A file could not be read or written.
@@ -545,7 +545,7 @@ pub const LIBRAFT_PROBLEM_MACHINE_LINGERS: i32 = 509;
 /// The catalog has not started the groups of this node yet.
 pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;
 
-/// The catalog lists groups of which no replica has survived.
+/// The catalog has lost groups, and no node runs them.
 pub const LIBRAFT_PROBLEM_GROUPS_LOST: i32 = 602;
 
 /// The catalog has given this node the group, but the program has started that id itself.

@@ -139,8 +139,8 @@ pub unsafe extern "C" fn libraft_catalog_wait_ready(
 /// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
 /// runs on this node if that is a member. Members that are down start it when they return.
 ///
-/// Fails with LIBRAFT_ERR_BACKUPS_EXIST if it would begin empty beside backups of its id; with
-/// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
+/// Fails with LIBRAFT_ERR_BACKUPS_EXIST if its id has backups but `backup` is not the newest;
+/// with the error of the catalog's `backup_to` if that, or the backup, cannot be read;
 /// LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the catalog;
 /// LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE. Result:
 /// libraft_call_get_catalog_group.

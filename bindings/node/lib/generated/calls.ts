@@ -741,8 +741,8 @@ export class Catalog extends Handle {
    * Creates a group, which begins empty or from a backup. Completes when it has a leader, and runs
    * on this node if that is a member. Members that are down start it when they return.
    *
-   * Fails with `BACKUPS_EXIST` if it would begin empty beside backups of its id; with the error of
-   * the catalog's `backupTo` if that, or the backup, cannot be read; `GROUP_EXISTS`;
+   * Fails with `BACKUPS_EXIST` if its id has backups but `backup` is not the newest; with the error
+   * of the catalog's `backupTo` if that, or the backup, cannot be read; `GROUP_EXISTS`;
    * `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no majority of the members
    * runs; `NO_SPACE`.
    */

@@ -553,7 +553,7 @@ export interface CatalogGroup {
  * - `'machine-lingers'`: A callback of the previous state machine still runs, or has abandoned
  *   work.
  * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
- * - `'groups-lost'`: The catalog lists groups of which no replica has survived.
+ * - `'groups-lost'`: The catalog has lost groups, and no node runs them.
  * - `'id-in-use'`: The catalog has given this node the group, but the program has started that id
  *   itself.
  * - `'not-given'`: This node holds a replica that the catalog has not given it, and has stopped it.

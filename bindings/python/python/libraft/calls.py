@@ -2167,8 +2167,8 @@ class Catalog(Handle):
         and runs on this node if that is a member. Members that are down start it when they
         return.
 
-        Fails with Code.BACKUPS_EXIST if it would begin empty beside backups of its id; with the
-        error of the catalog's `backup_to` if that, or the backup, cannot be read;
+        Fails with Code.BACKUPS_EXIST if its id has backups but `backup` is not the newest; with
+        the error of the catalog's `backup_to` if that, or the backup, cannot be read;
         Code.GROUP_EXISTS; Code.UNKNOWN_MEMBER for a node outside the catalog; Code.UNREACHABLE
         if no majority of the members runs; Code.NO_SPACE.
 

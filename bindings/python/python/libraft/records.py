@@ -116,7 +116,7 @@ class ProblemKind(str, enum.Enum):
     CATALOG_STARTING = "catalog_starting"
     """The catalog has not started the groups of this node yet."""
     GROUPS_LOST = "groups_lost"
-    """The catalog lists groups of which no replica has survived."""
+    """The catalog has lost groups, and no node runs them."""
     ID_IN_USE = "id_in_use"
     """The catalog has given this node the group, but the program has started that id itself."""
     NOT_GIVEN = "not_given"
@@ -263,8 +263,8 @@ class Code(enum.IntEnum):
     automatically.
     """
     BACKUPS_EXIST = 308
-    """The group would begin empty, although the catalog's archive has backups of its id. An
-    operator must restore it, or start it empty.
+    """The catalog's archive has backups of the group's id, and the group would not begin with
+    the newest. An operator must restore it, or start it empty.
     """
     IO = 401
     """A file could not be read or written."""

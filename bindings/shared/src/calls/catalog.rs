@@ -34,7 +34,7 @@ impl Catalog {
     /// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
     /// runs on this node if that is a member. Members that are down start it when they return.
     ///
-    /// Fails with [`Code::BackupsExist`] if it would begin empty beside backups of its id; with
+    /// Fails with [`Code::BackupsExist`] if its id has backups but `backup` is not the newest; with
     /// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
     /// [`Code::GroupExists`]; [`Code::UnknownMember`] for a node outside the catalog;
     /// [`Code::Unreachable`] if no majority of the members runs; [`Code::NoSpace`].

@@ -5,7 +5,7 @@ use libraft::ids::GroupId;
 use libraft::log::RecoveredGroup;
 use libraft::replica::is_tombstone;
 use libraft::snapshot::Manifest;
-use libraft::MemberRole;
+use libraft::{MemberRole, Problem, ProblemKind};
 
 use super::{alias_of, Ledger, CATALOG, IDS};
 use crate::behaviour::Behaviour;
@@ -88,7 +88,9 @@ impl World {
     fn problem_of(&self, node: &Node) -> Option<String> {
         let handle = &node.running.as_ref()?.node;
         let health = handle.health().ok()?;
-        if !health.healthy || self.group_on(node.index, CATALOG).is_none() {
+        // The archive still has the groups that a recovery has forgotten.
+        let is_excused = |it: &Problem| it.kind == ProblemKind::GroupsLost && self.was_recovered();
+        if !health.problems.iter().all(is_excused) || self.group_on(node.index, CATALOG).is_none() {
             return Some(format!("is not healthy: {health:?}"));
         }
         let metrics = handle.metrics().ok()?;

@@ -59,11 +59,11 @@ public final class Catalog extends NativeObject {
      * Creates a group, which begins empty or from a backup. Completes when it has a leader, and
      * runs on this node if that is a member. Members that are down start it when they return.
      *
-     * <p>Fails with {@link ErrorCode#BACKUPS_EXIST} if it would begin empty beside backups of
-     * its id; with the error of the catalog's {@code backupTo} if that, or the backup, cannot
-     * be read; {@link ErrorCode#GROUP_EXISTS}; {@link ErrorCode#UNKNOWN_MEMBER} for a node
-     * outside the catalog; {@link ErrorCode#UNREACHABLE} if no majority of the members runs;
-     * {@link ErrorCode#NO_SPACE}.
+     * <p>Fails with {@link ErrorCode#BACKUPS_EXIST} if its id has backups but {@code backup} is
+     * not the newest; with the error of the catalog's {@code backupTo} if that, or the backup,
+     * cannot be read; {@link ErrorCode#GROUP_EXISTS}; {@link ErrorCode#UNKNOWN_MEMBER} for a
+     * node outside the catalog; {@link ErrorCode#UNREACHABLE} if no majority of the members
+     * runs; {@link ErrorCode#NO_SPACE}.
      *
      * @param spec the spec
      * @return the call, which has begun

@@ -101,8 +101,8 @@ public enum ErrorCode {
      */
     REMOVED(307),
     /**
-     * The group would begin empty, although the catalog's archive has backups of its id. An
-     * operator must restore it, or start it empty.
+     * The catalog's archive has backups of the group's id, and the group would not begin with
+     * the newest. An operator must restore it, or start it empty.
      */
     BACKUPS_EXIST(308),
     /** A file could not be read or written. */

@@ -102,7 +102,7 @@ public enum ProblemKind {
     MACHINE_LINGERS(509),
     /** The catalog has not started the groups of this node yet. */
     CATALOG_STARTING(601),
-    /** The catalog lists groups of which no replica has survived. */
+    /** The catalog has lost groups, and no node runs them. */
     GROUPS_LOST(602),
     /**
      * The catalog has given this node the group, but the program has started that id itself.
