@@ -40,7 +40,7 @@ impl Plan {
         if let Some(recovered) = those(|it| matches!(it.fate, Fate::Recovered { .. })) {
             writeln!(f, "\nRecovered without a majority: {}.", groups(&recovered))?;
             writeln!(f, "  Writes that only the lost nodes had are lost, even acknowledged ones.")?;
-            writeln!(f, "  A backup may be later than a survivor: see `raftctl backups list`.")?;
+            writeln!(f, "  A backup has more only if it was made while the survivors were away.")?;
             for (source, decisions) in by_node(&recovered, source_of) {
                 writeln!(f, "  From the log of node {source}: {}.", groups(&decisions))?;
             }
