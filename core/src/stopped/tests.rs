@@ -101,7 +101,7 @@ fn refusal(inventories: &[Inventory], lost: &[NodeId]) -> Code {
 fn rebuilt(plan: &Plan) -> Listing {
     let mut replay = Replay::new(None).unwrap();
     (plan.catalog_entries.iter().zip(2..)).for_each(|(it, index)| replay.apply(index, it).unwrap());
-    Listing { states: Default::default(), ..replay.finish() }
+    replay.finish()
 }
 
 #[test]
