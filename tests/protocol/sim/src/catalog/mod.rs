@@ -89,6 +89,8 @@ struct Generation {
     known_from: Option<(Uuid, Index)>,
     /// At a recovery, no survivor was sure to know of it.
     may_be_forgotten: bool,
+    /// A recovery has found no state of it, so a restore may take its place.
+    is_lost: bool,
 }
 
 struct Deletion {
@@ -105,11 +107,14 @@ impl Ledger {
 }
 
 impl Books {
-    /// Whether the operator has made a call that may have deleted this generation.
+    /// Whether the operator has made a call that may have deleted or replaced this generation.
     fn may_be_deleted(&self, alias: GroupId) -> bool {
         let id = self.generations.get(&alias).map(|generation| generation.id);
         let covers = |call: &Deletion| call.last_alias.is_none_or(|last| alias <= last);
+        let is_lost = self.generations.get(&alias).is_some_and(|generation| generation.is_lost);
+        let mut later = self.generations.range(alias + 1..);
         self.deletions.values().any(|call| Some(call.id) == id && covers(call))
+            || is_lost && later.any(|(_, other)| Some(other.id) == id)
     }
 
     fn last_alias(&self) -> GroupId {

@@ -331,6 +331,7 @@ impl World {
             is_deleted: false,
             known_from: None,
             may_be_forgotten: false,
+            is_lost: false,
         };
         let mut books = desk.ledger.open();
         for call in books.deletions.values_mut().filter(|call| call.run.is_over()) {

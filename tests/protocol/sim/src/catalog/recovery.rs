@@ -67,6 +67,12 @@ impl World {
         }
     }
 
+    pub fn note_lost(&self, alias: GroupId) {
+        if let Some(ledger) = &self.ledger {
+            ledger.open().generations.entry(alias).and_modify(|it| it.is_lost = true);
+        }
+    }
+
     /// The id under which the checks know a generation of a group.
     pub fn alias_of_generation(&self, id: GroupId, number: u64) -> Option<GroupId> {
         let Some(ledger) = self.ledger.as_ref().filter(|_| IDS.contains(&id)) else {

@@ -91,6 +91,7 @@ impl World {
                 }
                 Fate::Lost => {
                     self.hub.count("recovery: groups lost");
+                    self.note_lost(group_id);
                     None
                 }
                 Fate::Recovered { succession, .. } => {
