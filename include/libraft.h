@@ -412,6 +412,8 @@
 #define LIBRAFT_PROBLEM_JOB_HANGS 107
 // The certificate of this node has expired.
 #define LIBRAFT_PROBLEM_CERTIFICATE_EXPIRED 108
+// This node listens on a loopback address, which other hosts cannot reach.
+#define LIBRAFT_PROBLEM_LISTENS_ON_LOOPBACK 109
 // The log has no space left, and refuses new entries.
 #define LIBRAFT_PROBLEM_LOG_FULL 201
 // The disk of this node does not answer.

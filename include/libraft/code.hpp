@@ -176,6 +176,8 @@ enum class ProblemKind : std::int32_t {
   job_hangs = LIBRAFT_PROBLEM_JOB_HANGS,
   /// The certificate of this node has expired.
   certificate_expired = LIBRAFT_PROBLEM_CERTIFICATE_EXPIRED,
+  /// This node listens on a loopback address, which other hosts cannot reach.
+  listens_on_loopback = LIBRAFT_PROBLEM_LISTENS_ON_LOOPBACK,
   /// The log has no space left, and refuses new entries.
   log_full = LIBRAFT_PROBLEM_LOG_FULL,
   /// The disk of this node does not answer.

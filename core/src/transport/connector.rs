@@ -18,6 +18,7 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 
 use super::connection::{Connection, Phase};
+use super::loopback::is_loopback;
 use super::peer::{Loss, Peer};
 use super::{Inbound, SuppliedSocket, Transport};
 use crate::options::address::parse;
@@ -323,6 +324,9 @@ impl Transport {
         let connecting = self.connect(id, node_id, remote);
         let Some(dial) = self.dials.get_mut(&id) else { return false };
         dial.tried.push(remote);
+        if let Some(peer) = self.peers.get_mut(&node_id) {
+            peer.is_remote = !dial.tried.iter().chain(&dial.remotes).any(is_loopback);
+        }
         match (&connecting, self.peers.get_mut(&node_id)) {
             (Ok(slot), Some(peer)) if peer.dial == Some(id) => peer.connection = Some(*slot),
             (Ok(_), _) => {}

@@ -52,6 +52,7 @@ mod connector;
 mod dial_back;
 mod keepalive;
 mod log_limit;
+mod loopback;
 mod options;
 mod outgoing;
 mod peer;

@@ -1,5 +1,6 @@
 //! The options of a transport.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::directory::{Opening, Recoveries, Secret};
@@ -19,6 +20,8 @@ pub struct TransportOptions {
     pub recoveries: Recoveries,
     /// `host:port` or `[ipv6]:port`. With port 0 the system chooses a free port.
     pub listen_address: String,
+    /// What the system has made of `listen_address`, once the node listens there.
+    pub bound_address: Option<SocketAddr>,
     /// The address that peers are told to dial; empty for the address on which this node listens.
     pub advertised_address: String,
     /// If set, all connections use TLS; otherwise none does.
@@ -52,6 +55,7 @@ impl TransportOptions {
             secret: None,
             recoveries: Recoveries::default(),
             listen_address: "127.0.0.1:0".to_string(),
+            bound_address: None,
             advertised_address: String::new(),
             security: None,
             insecure_transport: false,

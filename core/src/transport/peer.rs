@@ -38,6 +38,8 @@ pub struct Peer {
     pub dialed_address: String,
     /// The socket address of the last dial that succeeded.
     pub reached_at: Option<SocketAddr>,
+    /// The last dial found no loopback address, so the node is presumably on another host.
+    pub is_remote: bool,
     /// The slot of the connection that we dialed, including one whose handshake is not done.
     pub connection: Option<usize>,
     /// How many dials failed since the last successful one.
@@ -90,6 +92,7 @@ impl Peer {
             dial: None,
             dialed_address: String::new(),
             reached_at: None,
+            is_remote: false,
             connection: None,
             failures: 0,
             dial_error: None,

@@ -52,8 +52,8 @@ pub struct TcpSockets {
 }
 
 impl TcpSockets {
-    /// Starts to listen, and fills in `advertised_address` if that is empty. Also returns the waker
-    /// that ends a wait.
+    /// Starts to listen, and fills in `bound_address`, and `advertised_address` if that is empty.
+    /// Also returns the waker that ends a wait.
     ///
     /// **Errors**: `AddressInUse`; `AddressInvalid`; `InsecureAddress` for a non-loopback address
     /// with neither `security` nor `insecure_transport`. A host name is resolved here, which may
@@ -64,6 +64,7 @@ impl TcpSockets {
         let waker = mio::Waker::new(poll.registry(), WAKER).map_err(no_poll)?;
         let registry = Arc::new(poll.registry().try_clone().map_err(no_poll)?);
         let (mut listener, local_address) = listen(options)?;
+        options.bound_address = Some(local_address);
         if options.advertised_address.is_empty() {
             options.advertised_address = advertise(local_address)?;
         }

@@ -97,6 +97,8 @@ table! {
         #[severity(Warning)] JobHangs = 107,
         /// The certificate of this node has expired.
         #[severity(Warning)] CertificateExpired = 108,
+        /// This node listens on a loopback address, which other hosts cannot reach.
+        #[severity(Warning)] ListensOnLoopback = 109,
 
         // 2xx: the log and the snapshots.
         /// The log has no space left, and refuses new entries.

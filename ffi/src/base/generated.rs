@@ -425,6 +425,9 @@ pub const LIBRAFT_PROBLEM_JOB_HANGS: i32 = 107;
 /// The certificate of this node has expired.
 pub const LIBRAFT_PROBLEM_CERTIFICATE_EXPIRED: i32 = 108;
 
+/// This node listens on a loopback address, which other hosts cannot reach.
+pub const LIBRAFT_PROBLEM_LISTENS_ON_LOOPBACK: i32 = 109;
+
 /// The log has no space left, and refuses new entries.
 pub const LIBRAFT_PROBLEM_LOG_FULL: i32 = 201;
 

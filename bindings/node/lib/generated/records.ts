@@ -509,6 +509,8 @@ export interface CatalogGroup {
  * - `'work-fails'`: Work has failed, and is being retried.
  * - `'job-hangs'`: Blocking work makes no progress.
  * - `'certificate-expired'`: The certificate of this node has expired.
+ * - `'listens-on-loopback'`: This node listens on a loopback address, which other hosts cannot
+ *   reach.
  * - `'log-full'`: The log has no space left, and refuses new entries.
  * - `'disk-hangs'`: The disk of this node does not answer.
  * - `'log-behind'`: The journal is full, and entries wait for the checkpoint store.
@@ -573,6 +575,7 @@ export type ProblemKind =
   | 'work-fails'
   | 'job-hangs'
   | 'certificate-expired'
+  | 'listens-on-loopback'
   | 'log-full'
   | 'disk-hangs'
   | 'log-behind'

@@ -35,6 +35,8 @@ class ProblemKind(str, enum.Enum):
     """Blocking work makes no progress."""
     CERTIFICATE_EXPIRED = "certificate_expired"
     """The certificate of this node has expired."""
+    LISTENS_ON_LOOPBACK = "listens_on_loopback"
+    """This node listens on a loopback address, which other hosts cannot reach."""
     LOG_FULL = "log_full"
     """The log has no space left, and refuses new entries."""
     DISK_HANGS = "disk_hangs"

@@ -219,6 +219,7 @@ impl Peers {
             }
         }
         self.report_awaited_nodes(groups);
+        self.report_loopback();
         self.silent_ticks.values_mut().for_each(|ticks| *ticks += 1);
         let silent = self.silent_ticks.iter().filter(|(_, ticks)| **ticks > election_ticks);
         groups.set_dial_failures(self.dial_failures(), silent.map(|(peer, _)| *peer).collect());
@@ -254,10 +255,24 @@ impl Peers {
         }
     }
 
+    fn report_loopback(&self) {
+        let problem = self.network.loopback_problem();
+        let before = self.node.monitor().replace_loopback(problem.clone());
+        let is_new = before.is_none_or(|it| it.node_id.is_none());
+        if let Some(problem) = problem.filter(|it| is_new && it.node_id.is_some()) {
+            tracing::warn!(node = self.node.identity().node_id, "{problem}");
+        }
+    }
+
     /// Why nodes cannot be reached.
     fn dial_failures(&self) -> Vec<(NodeId, String)> {
         let mut failures = self.network.status().dial_errors;
         let why = |node: &EmptiedNode| wrong_incarnation(node.identity(), node.listed).sentence;
+        // Errors quote these, and the peer has probably made the same mistake.
+        if let Some(problem) = self.network.loopback_problem() {
+            let of_member = failures.iter_mut().filter(|(id, _)| Some(*id) == problem.node_id);
+            of_member.for_each(|(_, why)| *why = format!("{why}; {problem}"));
+        }
         // A node that has rejoined one group can be dialed, even if it is still missing from
         // another.
         let emptied = self.emptied.iter().filter(|node| !self.shares_group_with(node.identity()));

@@ -431,6 +431,7 @@ impl NodeHandle {
             missed_groups,
             lingering_groups: lingering.iter().map(|state| state.group_id).collect(),
             peers: observed.reachable_nodes.iter().map(|(peer, _)| *peer).collect(),
+            loopback: observed.loopback,
         };
         health::of_node(&node, &facts, &groups, &mut self.onsets.lock())
     }

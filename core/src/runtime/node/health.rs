@@ -60,6 +60,8 @@ pub(super) struct GroupFacts {
     pub lingering_groups: Vec<GroupId>,
     /// The nodes that are heard, each with its present directory.
     pub peers: Vec<PeerIdentity>,
+    /// The node listens on loopback. Unless this names a member, there may be no other host.
+    pub loopback: Option<Problem>,
 }
 
 /// To a replica, a member whose directory was replaced is only silent.
@@ -125,6 +127,8 @@ pub(super) fn of_node(
     problems.extend(missed.map(|(id, leader)| {
         not_running(id, &format!("its leader, node {leader}, sends heartbeats")).of_node(*leader)
     }));
+    let awaits_others = problems.iter().any(|problem| problem.kind == ProblemKind::NotAdded);
+    problems.extend(facts.loopback.clone().filter(|it| it.node_id.is_some() || awaits_others));
     if groups.is_empty() && !node.is_closing {
         problems.push(ProblemKind::NoGroups.with(""));
     }

@@ -10,6 +10,7 @@ use crate::diagnostics::metrics::{Counters, Histogram, NodeMetrics};
 use crate::os::lock::Mutex;
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::message::PeerIdentity;
+use crate::types::problem::Problem;
 use crate::types::status::NodeStatus;
 
 pub(crate) struct Monitor {
@@ -39,6 +40,8 @@ pub(super) struct Observations {
     pub rollback_claim: Option<(NodeId, Instant)>,
     /// Why the last audit of the snapshot directory has failed.
     pub audit_failure: Option<String>,
+    /// See `Transport::loopback_problem`.
+    pub loopback: Option<Problem>,
 }
 
 impl Monitor {
@@ -52,6 +55,7 @@ impl Monitor {
                 shortages: Vec::new(),
                 rollback_claim: None,
                 audit_failure: None,
+                loopback: None,
             }),
             wants_free_space: AtomicBool::new(false),
             sync_times: Histogram::default(),
@@ -121,6 +125,10 @@ impl Monitor {
 
     pub fn set_reachable_nodes(&self, nodes: Vec<(PeerIdentity, bool)>) {
         self.observations.lock().reachable_nodes = nodes;
+    }
+
+    pub fn replace_loopback(&self, problem: Option<Problem>) -> Option<Problem> {
+        std::mem::replace(&mut self.observations.lock().loopback, problem)
     }
 
     pub fn replace_shortages(&self, shortages: Vec<String>) -> Vec<String> {

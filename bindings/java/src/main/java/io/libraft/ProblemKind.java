@@ -22,6 +22,8 @@ public enum ProblemKind {
     JOB_HANGS(107),
     /** The certificate of this node has expired. */
     CERTIFICATE_EXPIRED(108),
+    /** This node listens on a loopback address, which other hosts cannot reach. */
+    LISTENS_ON_LOOPBACK(109),
     /** The log has no space left, and refuses new entries. */
     LOG_FULL(201),
     /** The disk of this node does not answer. */
