@@ -270,6 +270,7 @@ pub enum Command {
     },
     #[command(flatten)]
     OnStore(StoreCommand),
+    Serve(crate::serve::Serve),
     /// Show the contents of a stopped node's directory
     Inspect(StoppedTarget),
     /// Read all entries and snapshots of a stopped node, and report any damage
@@ -342,10 +343,14 @@ pub enum Command {
     #[command(
         after_help = "Example:\n  raftctl completions bash > /etc/bash_completion.d/raftctl"
     )]
-    Completions { shell: Shell },
+    Completions {
+        shell: Shell,
+    },
     /// Write the manual pages into a directory
     #[command(hide = true)]
-    Man { directory: PathBuf },
+    Man {
+        directory: PathBuf,
+    },
 }
 
 #[derive(Args)]

@@ -5,12 +5,13 @@ use clap::{Command, CommandFactory};
 use crate::arguments::Arguments;
 
 /// The commands under each heading, in this order.
-const SECTIONS: [(&str, &[&str]); 8] = [
+const SECTIONS: [(&str, &[&str]); 9] = [
     ("Look at a node", &["status", "health", "ready", "members", "top", "events", "metrics"]),
     ("Change the members", &["add", "promote", "remove", "replace", "set-address"]),
     ("Maintain a group", &["transfer", "drain", "undrain", "snapshot", "skip"]),
     ("Use a catalog", &["groups", "create", "move", "set-members", "delete-group"]),
-    ("Use a store", &["get", "put", "delete", "watch", "lock", "store"]),
+    ("Use a store", &["get", "put", "delete", "watch", "lock", "leases", "revoke-lease", "store"]),
+    ("Run a node", &["serve"]),
     ("Back up and restore", &["backup", "backups", "restore", "start-empty"]),
     ("Repair a stopped node", &["inspect", "verify", "recover", "forget-group", "lift-mark"]),
     ("Prepare a host", &["cluster-key", "check-disk", "bench", "completions"]),

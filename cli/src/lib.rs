@@ -30,6 +30,7 @@ mod os;
 mod recover;
 mod replace;
 mod restore;
+mod serve;
 mod status;
 mod stopped;
 mod store;
@@ -68,8 +69,8 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             failure::exit_with_usage(&with_sections.unwrap_or(error))
         });
     // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its
-    // own, and must be able to report their errors.
-    if !matches!(command, Command::Bench(_)) {
+    // own, and must be able to report their errors. A member must outlive the reader of its log.
+    if !matches!(command, Command::Bench(_) | Command::Serve(_)) {
         os::end_at_broken_pipe();
     }
     match run(command, timeout) {
@@ -89,6 +90,7 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::Ready(target) => return status::ready(&target),
         Command::OnStore(command) => return store::run(command, timeout),
         Command::OnCatalog(command) => catalog::run(command),
+        Command::Serve(arguments) => serve::run(&arguments),
         Command::Status { target, all } => status::show(&target, all),
         Command::Members(group) => members::show(&group),
         Command::Top { target, seconds, times } => top::run(&target, seconds, times, timeout),

@@ -56,6 +56,8 @@ impl Timeout {
         let (default, consequence) = match command {
             // `top` has a timeout for each screen.
             Command::Top { .. } => return Ok(None),
+            // It runs until it is stopped, also where LIBRAFT_TIMEOUT is set for other commands.
+            Command::Serve(_) => return Ok(None),
             // It limits only the wait for the lock.
             Command::OnStore(StoreCommand::Lock(_)) => return Ok(None),
             // Their answers grow with the number of groups.
@@ -98,6 +100,7 @@ impl Timeout {
             | Command::StartEmpty { .. }
             | Command::Snapshot(_)
             | Command::OnStore(StoreCommand::Put { .. } | StoreCommand::Delete { .. })
+            | Command::OnStore(StoreCommand::RevokeLease { .. })
             | Command::Backup { .. } => (None, ": the node may still do it"),
             _ => (None, ""),
         };

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use libraft::store::{KeyRange, LockOptions};
+use libraft::store::{KeyRange, LockOptions, Renewal};
 use libraft::{GroupOptions, NodeOptions, Store};
 use serde_json::{json, Value};
 
@@ -97,7 +97,10 @@ fn keys_are_put_read_watched_and_deleted() {
     assert!(site.run(&first[..5]).1.contains("there are more keys"));
     let found: Value = serde_json::from_str(&site.run(&["get", "a/2", "--json"]).1).unwrap();
     assert_eq!(found["items"][0]["value_hex"], json!("780a1bff"));
-    assert_eq!(site.run(&["get", "b"]), (1, "raftctl: there is no key 'b'\n".into()));
+    assert_eq!(site.run(&["get", "b"]), (3, "raftctl: there is no key 'b'\n".into()));
+    assert_eq!(site.run(&["get", "b", "--json"]).0, 3);
+    assert_eq!(site.run(&["get", "b", "--revision", "99"]).0, 1);
+    assert_eq!(site.run(&["get", "--prefix", "b"]).0, 0);
     assert!(site.run(&["put", "", "v"]).1.contains("the key is empty"));
 
     assert_eq!(site.run(&["delete", "--prefix", ""]).0, 1);
@@ -105,6 +108,27 @@ fn keys_are_put_read_watched_and_deleted() {
     assert_eq!(site.run(&["get", "a/1", "--revision", "3"]).1, "-1");
     let lines: Vec<_> = (0..4).filter_map(|_| watch.line()).collect();
     assert_eq!([&lines[0], &lines[3]], ["2\tput\ta/1\t-1", "4\tdelete\ta/2\t"]);
+}
+
+#[test]
+fn leases_are_listed_with_their_keys_and_revoked() {
+    let site = Site::new("leases");
+    let grant = || site.store.lease(Duration::from_secs(600), Renewal::Manual).wait().unwrap();
+    let [revoked, kept] = [grant().id(), grant().id()];
+    for key in [&b"a"[..], b"\xff"] {
+        site.store.put_with_lease(key, "", revoked).wait().unwrap();
+    }
+    let list = || serde_json::from_str::<Value>(&site.run(&["leases", "--json"]).1).unwrap();
+    let first = &list()["leases"][0];
+    assert_eq!((&first["id"], &first["ttl_ms"]), (&json!(revoked), &json!(600_000)));
+    assert_eq!(first["keys"], json!([{ "key": "a" }, { "key_hex": "ff" }]));
+    let table = site.run(&["leases"]).1;
+    assert!(table.lines().count() == 3 && table.contains(" 2  a\n"), "{table}");
+
+    let revoke = || site.run(&["revoke-lease", &revoked.to_string()]).0;
+    assert_eq!([revoke(), revoke()], [0, 1]);
+    assert_eq!(site.store.get("a").wait().unwrap(), None);
+    assert_eq!(list()["leases"][0]["id"], json!(kept));
 }
 
 #[test]

@@ -10,7 +10,10 @@ use crate::arguments::{positive_seconds, GroupTarget};
 
 #[derive(Subcommand)]
 pub enum StoreCommand {
-    /// Print the value of a key in a store; exit with 1 if it does not exist
+    /// Print the value of a key in a store; exit with 3 if it does not exist
+    ///
+    /// The exit code is 0 if the key exists, 3 if it does not, 1 if the store could not be read,
+    /// and 2 for a wrong command line. A prefix without keys is no failure.
     ///
     /// With --prefix, prints one line for each key: the key, a tab and the value, with special
     /// characters escaped.
@@ -85,6 +88,20 @@ pub enum StoreCommand {
     Lock(LockArguments),
     #[command(hide = true)]
     LockWatchdog,
+    /// List the leases of a store, including those of locks, with their keys
+    ///
+    /// The remaining time is an estimate. The table has the first key of each, and --json all keys.
+    Leases(GroupTarget),
+    /// End a lease at once, and delete its keys
+    ///
+    /// Its holder may count it as valid until its next renewal. So the next holder of a lock may
+    /// overlap with it: stop the holder first.
+    RevokeLease {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// The id of the lease, as `leases` shows it
+        id: u64,
+    },
     /// Show the size and the limits of a store, or change its limits
     #[command(after_help = "Example:\n  raftctl store --quota-bytes 4000000000")]
     Store {

@@ -1,6 +1,7 @@
-//! The commands for a store: `get`, `put`, `delete`, `watch`, `lock` and `store`.
+//! The commands for a store: `get`, `put`, `delete`, `watch`, `lock`, those for leases, and `store`.
 
 mod arguments;
+mod leases;
 mod lock;
 
 use std::ffi::OsString;
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use libraft::store::{Event, EventKind, Item, Operation, OperationResult, Query, Txn, TxnResult};
 use libraft::store::{StoreStatus, VALUE_BYTES_MAX};
-use libraft::Store;
+use libraft::{Bytes, Store};
 use serde_json::{json, Value};
 
 pub use self::arguments::StoreCommand;
@@ -21,6 +22,8 @@ use crate::ask::group_id;
 use crate::text::{confirm, escaped, size};
 use crate::Outcome;
 
+/// The exit code of `get` for a missing key. A failure has 1, and a wrong command line 2.
+const NO_SUCH_KEY: u8 = 3;
 const OUTAGE_PAUSE: Duration = Duration::from_millis(200);
 
 /// `timeout` is that of the command line.
@@ -36,6 +39,8 @@ pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode
         StoreCommand::Put { group, key, value } => put(&group, &key, value),
         StoreCommand::Delete { group, keys, yes } => delete(&group, &keys, yes),
         StoreCommand::Watch { group, keys, after } => watch(&group, &keys, after),
+        StoreCommand::Leases(group) => leases::list(&group),
+        StoreCommand::RevokeLease { group, id } => leases::revoke(&group, id),
         StoreCommand::Store { group, limits } => status(&group, &limits),
     }?;
     Ok(ExitCode::SUCCESS)
@@ -75,7 +80,7 @@ fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {
         eprintln!("raftctl: there is no key '{}'", escaped(keys.key.as_encoded_bytes()));
     }
     out.flush()?;
-    Ok(if page.count == 0 && !keys.prefix { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(if page.count == 0 && !keys.prefix { NO_SUCH_KEY.into() } else { ExitCode::SUCCESS })
 }
 
 fn put(group: &GroupTarget, key: &OsString, value: Option<OsString>) -> Outcome<()> {
@@ -190,14 +195,19 @@ fn status(group: &GroupTarget, limits: &NewLimits) -> Outcome<()> {
 }
 
 /// A key or a value that is not UTF-8 is in hexadecimal, under another name.
-fn item_json(item: &Item) -> Value {
+fn bytes_json(fields: &[(&str, &Bytes)]) -> Value {
     let mut object = json!({});
-    for (name, bytes) in [("key", &item.key), ("value", &item.value)] {
+    for &(name, bytes) in fields {
         match std::str::from_utf8(bytes) {
             Ok(text) => object[name] = text.into(),
             Err(_) => object[format!("{name}_hex")] = format!("{bytes:x}").into(),
         }
     }
+    object
+}
+
+fn item_json(item: &Item) -> Value {
+    let mut object = bytes_json(&[("key", &item.key), ("value", &item.value)]);
     object["create_revision"] = item.create_revision.into();
     object["mod_revision"] = item.mod_revision.into();
     object["version"] = item.version.into();
