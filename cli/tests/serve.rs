@@ -95,15 +95,16 @@ fn it_is_the_third_voter_beside_two_programs_and_returns_when_it_was_emptied() {
     let (folder, key) = (Folder::new("third"), libraft::generate_cluster_key().unwrap());
     let ports = [(); 3].map(|()| Port::reserve().unwrap());
     let members = Vec::from_iter((1..).zip(ports.iter().map(|port| port.address.to_string())));
+    let listed = Vec::from_iter(members.iter().map(|(id, address)| format!("{id}={address}")));
+    let arguments = format!("--members {} -o priority=-1", listed.join(","));
+    let mut served = folder.serve(&arguments, &key);
+    served.await_log("the node is open");
+    served.kill(libc::SIGHUP);
     let [first, second] = [1, 2].map(|node_id| {
         let node = folder.node(node_id).with_credentials(Credentials::ClusterKey(key.clone()));
         Store::open(node, GroupOptions::new(1).with_initial_members(members.clone())).unwrap()
     });
-    let listed = Vec::from_iter(members.iter().map(|(id, address)| format!("{id}={address}")));
-    let arguments = format!("--members {} -o priority=-1", listed.join(","));
-    let mut served = folder.serve(&arguments, &key);
     served.await_log("the member is ready");
-    served.kill(libc::SIGHUP);
     first.put("a", "1").timeout(TIMEOUT).wait().unwrap();
     assert!(folder.attach().get("a").timeout(TIMEOUT).wait().unwrap().is_some());
     served.kill(libc::SIGTERM);

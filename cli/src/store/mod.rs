@@ -1,4 +1,4 @@
-//! The commands for a store: `get`, `put`, `delete`, `watch`, `lock`, those for leases, and `store`.
+//! The commands for the keys, leases, locks and limits of a store.
 
 mod arguments;
 mod leases;
