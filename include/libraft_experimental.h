@@ -87,7 +87,8 @@ typedef struct libraft_group_spec {
   size_t size;
   // Its id, which no other group of the cluster has, in the catalog or outside.
   uint64_t group_id;
-  // The nodes of its voters. Each is a member of the catalog, and a majority must run.
+  // The nodes of its voters. Each is a member of the catalog, and a majority must run. Without
+  // any, the catalog chooses the nodes that run and have the fewest replicas.
   const uint64_t *members;
   size_t members_count;
   // Application-defined bytes that every node can read, such as the kind of the group or its
@@ -101,6 +102,8 @@ typedef struct libraft_group_spec {
   // be of another group id. The group has at least the backup's `machine_version`, and the
   // backup's `data` if it is given none. Without a name, the group begins empty.
   const char *backup;
+  // How many nodes the catalog chooses if `members` names none, at most 15.
+  uint64_t voters;
 } libraft_group_spec;
 
 // Supplies the options and the state machine of a group that is about to start on this node: after

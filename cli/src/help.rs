@@ -9,7 +9,10 @@ const SECTIONS: [(&str, &[&str]); 9] = [
     ("Look at a node", &["status", "health", "ready", "members", "top", "events", "metrics"]),
     ("Change the members", &["add", "promote", "remove", "replace", "set-address"]),
     ("Maintain a group", &["transfer", "drain", "undrain", "snapshot", "skip"]),
-    ("Use a catalog", &["groups", "create", "move", "set-members", "delete-group"]),
+    (
+        "Use a catalog",
+        &["groups", "create", "move", "set-members", "rebalance", "retire", "delete-group"],
+    ),
     ("Use a store", &["get", "put", "delete", "watch", "lock", "leases", "revoke-lease", "store"]),
     ("Run a node", &["serve"]),
     ("Back up and restore", &["backup", "backups", "restore", "start-empty"]),

@@ -18,6 +18,7 @@ mod arguments;
 mod ask;
 mod backup;
 mod backups;
+mod batch;
 #[cfg(target_os = "linux")]
 mod bench;
 mod catalog;

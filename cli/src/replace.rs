@@ -5,9 +5,8 @@
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
+use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -21,7 +20,7 @@ use crate::ask::{ask_leader, each_group, runs_several_groups, NodeError};
 use crate::catalog::{is_on, Catalog};
 use crate::members::{self, has_voters_place, incarnation_of, members_of, replacement, submit};
 use crate::text::{number, some_of, text};
-use crate::Outcome;
+use crate::{batch, Outcome};
 
 /// How long a node may take to delete its next replica, or to answer its leader.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -199,10 +198,7 @@ impl<'a> Plan<'a> {
                 |it: &CatalogGroup| it.leaving.contains(&old) && !it.members.contains(&new);
             moved += groups.iter().filter(|group| !goes_elsewhere(group)).count();
         }
-        let own = view(directory, catalog_id)?;
-        if member(&own, old).is_some_and(|it| text(&it["problem"]).is_empty()) {
-            wait_for_deletions(catalog)?;
-        }
+        wait_for_deletions(catalog, &view(directory, catalog_id)?, old)?;
         Ok(moved)
     }
 
@@ -277,42 +273,30 @@ impl<'a> Plan<'a> {
         items: &[T],
         work: impl Fn(&T) -> Result<(), String> + Sync,
     ) -> Outcome<()> {
-        let (next, done, first_failure) =
-            (AtomicUsize::new(0), AtomicUsize::new(0), OnceLock::new());
-        let failures = AtomicUsize::new(0);
-        let shows_progress = std::io::stderr().is_terminal() && !items.is_empty();
-        let take = || items.get(next.fetch_add(1, Ordering::Relaxed));
-        let worker = || {
-            while let Some(item) =
-                take().filter(|_| failures.load(Ordering::Relaxed) < FAILURES_MAX)
-            {
-                if let Err(error) = work(item) {
-                    first_failure.get_or_init(|| error);
-                    failures.fetch_add(1, Ordering::Relaxed);
-                    continue;
-                }
-                let done = done.fetch_add(1, Ordering::Relaxed) + 1;
-                if shows_progress {
-                    eprint!("\r{done} of {} groups", items.len());
-                }
+        let (mut done, mut failures, count) = (0, Vec::new(), items.len());
+        let shows_progress = std::io::stderr().is_terminal() && count > 0;
+        batch::run(items, self.concurrency, work, |_, result| {
+            done += usize::from(result.is_ok());
+            failures.extend(result.err());
+            if shows_progress {
+                eprint!("\r{done} of {count} groups");
             }
-        };
-        thread::scope(|scope| {
-            let spawn = |_| thread::Builder::new().spawn_scoped(scope, worker).map(drop);
-            (0..self.concurrency.min(items.len())).try_for_each(spawn)
+            match failures.len() < FAILURES_MAX {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
         })?;
         if shows_progress {
             eprintln!();
         }
-        let (done, count) = (done.into_inner(), items.len());
-        first_failure.into_inner().map_or(Ok(()), |error| {
+        failures.first().map_or(Ok(()), |error| {
             Err(format!("{error}. {done} of {count} groups are done").into())
         })
     }
 }
 
 /// A call about a group that the program has deleted meanwhile succeeds.
-fn call(catalog: &Catalog, group_id: u64, request: &Request) -> Result<(), String> {
+pub fn call(catalog: &Catalog, group_id: u64, request: &Request) -> Result<(), String> {
     let is_deleted =
         || catalog.list().is_ok_and(|all| all.iter().all(|it| it.group_id != group_id));
     match catalog.call(request) {
@@ -321,8 +305,12 @@ fn call(catalog: &Catalog, group_id: u64, request: &Request) -> Result<(), Strin
     }
 }
 
-/// A node learns only as a member of the catalog that it is to delete its replicas.
-fn wait_for_deletions(catalog: &Catalog) -> Outcome<()> {
+/// A node learns only as a member of the catalog that it is to delete its replicas. `own` is the
+/// catalog's group.
+pub fn wait_for_deletions(catalog: &Catalog, own: &Value, node_id: u64) -> Outcome<()> {
+    if member(own, node_id).is_none_or(|it| !text(&it["problem"]).is_empty()) {
+        return Ok(());
+    }
     let (mut fewest, mut fallen_at) = (usize::MAX, Instant::now());
     while fallen_at.elapsed() < PATIENCE {
         match catalog.id_and_evictions()?.1 {
@@ -336,14 +324,14 @@ fn wait_for_deletions(catalog: &Catalog) -> Outcome<()> {
 }
 
 /// A group as its leader sees it.
-fn view(directory: &Path, group_id: u64) -> Outcome<Value> {
+pub fn view(directory: &Path, group_id: u64) -> Outcome<Value> {
     ask_leader(directory, group_id, GroupCommand::View)
 }
 
-fn member(group: &Value, node_id: u64) -> Option<&Value> {
+pub fn member(group: &Value, node_id: u64) -> Option<&Value> {
     members_of(group).iter().rfind(|member| member["node_id"] == node_id)
 }
 
-fn votes(group: &Value, node_id: u64) -> bool {
+pub fn votes(group: &Value, node_id: u64) -> bool {
     members_of(group).iter().any(|it| it["node_id"] == node_id && has_voters_place(it))
 }

@@ -15,7 +15,8 @@ namespace experimental {
 struct GroupSpec {
   /// Its id, which no other group of the cluster has, in the catalog or outside.
   std::uint64_t group_id{};
-  /// The nodes of its voters. Each is a member of the catalog, and a majority must run.
+  /// The nodes of its voters. Each is a member of the catalog, and a majority must run. Without
+  /// any, the catalog chooses the nodes that run and have the fewest replicas.
   std::vector<std::uint64_t> members{};
   /// Application-defined bytes that every node can read, such as the kind of the group or its range
   /// of keys. At most 4 KiB. They never change.
@@ -27,6 +28,8 @@ struct GroupSpec {
   /// be of another group id. The group has at least the backup's `machine_version`, and the
   /// backup's `data` if it is given none. Without a name, the group begins empty.
   std::string backup{};
+  /// How many nodes the catalog chooses if `members` names none, at most 15.
+  std::uint64_t voters{};
 
   /// It points into this object.
   libraft_group_spec to_c() const noexcept {
@@ -36,6 +39,7 @@ struct GroupSpec {
     detail::lend(data, raw.data, raw.data_len);
     detail::lend(machine_version, raw.machine_version);
     detail::lend(backup, raw.backup);
+    detail::lend(voters, raw.voters);
     return raw;
   }
 };

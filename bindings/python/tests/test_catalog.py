@@ -56,7 +56,7 @@ def test_a_callback_that_fails_is_reported_by_the_health_and_repeated(
     node, rooms = open_node(), Rooms()
     rooms.failing = failing
     catalog = start_alone(node, rooms)
-    call: libraft.Future[Any] = catalog.create_group(ROOM, [1])
+    call: libraft.Future[Any] = catalog.create_group(ROOM, voters=1)
     if failing == "delete":
         call.result()
         call = catalog.delete_group(ROOM)

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 use crate::arguments::Target;
 
@@ -27,15 +27,19 @@ pub enum CatalogCommand {
     /// Create a group through the catalog, empty or from a backup
     ///
     /// A majority of its nodes must run. The others start it when they return.
-    #[command(after_help = "Example:\n  raftctl create 17 1 2 3 --data lobby")]
+    #[command(
+        after_help = "Examples:\n  raftctl create 17 --data lobby\n  raftctl create 18 1 2 3"
+    )]
     Create {
         #[command(flatten)]
         target: Target,
         /// The id of the new group
         group: u64,
-        /// The nodes of its voters
-        #[arg(required = true)]
+        /// The nodes of its voters; by default those that run and have the fewest replicas
         nodes: Vec<u64>,
+        /// How many nodes the catalog chooses
+        #[arg(long, default_value_t = 3, value_name = "COUNT", conflicts_with = "nodes")]
+        voters: u64,
         /// What the application's `start` callback receives, such as the kind of the group
         #[arg(long, value_name = "TEXT")]
         data: Option<OsString>,
@@ -76,6 +80,25 @@ pub enum CatalogCommand {
         #[arg(required = true)]
         nodes: Vec<u64>,
     },
+    /// Even out the number of replicas on the catalog's nodes
+    ///
+    /// Makes the fewest moves that bring the nodes within one replica of each other. Nodes that are
+    /// away are left out. If the command fails or is interrupted, repeat it.
+    Rebalance(Moving),
+    /// Move all replicas off a node, and remove it from the catalog
+    ///
+    /// The node may be down. The catalog no longer chooses it for new groups, and the other nodes
+    /// are evened out as by `rebalance`. If it votes in the catalog, a learner gets its vote. If
+    /// the command fails or is interrupted, repeat it.
+    Retire {
+        #[command(flatten)]
+        moving: Moving,
+        /// The node that is to leave
+        node: u64,
+        /// Give up an unfinished retirement, so that the node takes replicas again
+        #[arg(long)]
+        cancel: bool,
+    },
     /// Delete a catalog's group and its data for good, on all nodes
     ///
     /// Shows what is lost, and asks for confirmation before it changes anything.
@@ -87,4 +110,14 @@ pub enum CatalogCommand {
         #[arg(long)]
         yes: bool,
     },
+}
+
+#[derive(Args)]
+pub struct Moving {
+    #[command(flatten)]
+    pub target: Target,
+    /// How many groups are moved at a time
+    #[arg(long, default_value_t = 8, value_name = "GROUPS")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=16))]
+    pub concurrency: u8,
 }

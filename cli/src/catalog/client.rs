@@ -1,8 +1,9 @@
 //! A connection to the catalog of a running node.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use libraft::catalog::{CatalogGroup, Fate, Request, Selection, HANDLER_NAME};
+use libraft::catalog::{CatalogGroup, Fate, Request, Selection, Standing, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
 use crate::ask::NodeError;
@@ -41,6 +42,11 @@ impl Catalog {
     pub fn plan_restore(&self, selection: Selection) -> Outcome<Vec<(u64, Fate)>> {
         let request = Request::PlanRestore(selection).encode();
         Ok(Request::decode_plan(&self.client.call(&request).wait().map_err(NodeError)?)?)
+    }
+
+    pub fn standings(&self) -> Outcome<BTreeMap<u64, Standing>> {
+        let answer = self.client.call(&Request::Standings.encode()).wait().map_err(NodeError)?;
+        Ok(Request::decode_standings(&answer)?)
     }
 
     pub fn list(&self) -> Outcome<Vec<CatalogGroup>> {

@@ -1,6 +1,7 @@
 //! The commands for a catalog.
 
 mod arguments;
+mod balance;
 mod client;
 
 use libraft::catalog::{CatalogGroup, GroupSpec, Request};
@@ -20,8 +21,18 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
     match command {
         CatalogCommand::Groups { target, node, evicted: true, .. } => list_evicted(&target, node),
         CatalogCommand::Groups { target, node, unsettled, .. } => list(&target, node, unsettled),
-        CatalogCommand::Create { target, group, nodes, data, machine_version, backup, empty } => {
+        CatalogCommand::Create {
+            target,
+            group,
+            nodes,
+            voters,
+            data,
+            machine_version,
+            backup,
+            empty,
+        } => {
             let spec = GroupSpec::new(group, nodes)
+                .with_voters(voters)
                 .with_data(data.unwrap_or_default().into_encoded_bytes());
             let spec = GroupSpec { machine_version, backup: backup.unwrap_or_default(), ..spec };
             place(&target, &if empty { Request::Override(spec) } else { Request::Create(spec) })
@@ -31,6 +42,11 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
         }
         CatalogCommand::SetMembers { target, group, nodes } => {
             place(&target, &Request::SetMembers { group_id: group, members: nodes })
+        }
+        CatalogCommand::Rebalance(moving) => balance::rebalance(&moving),
+        CatalogCommand::Retire { moving, node, cancel: false } => balance::retire(&moving, node),
+        CatalogCommand::Retire { moving, node, .. } => {
+            balance::cancel_retirement(&moving.target, node)
         }
         CatalogCommand::DeleteGroup { target, group, yes } => delete(&target, group, yes),
     }

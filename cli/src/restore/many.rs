@@ -2,9 +2,6 @@
 //! archive and the groups that wait, so a command that is repeated does what is left.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
-use std::thread;
 
 use libraft::catalog::{Fate, GroupSpec, Request, Selection};
 use libraft::control;
@@ -16,7 +13,7 @@ use crate::ask::{ask, each_group};
 use crate::catalog::{short_data, Catalog};
 use crate::failure::Verdict;
 use crate::text::{explain, listed, number, shown, size, some_of, table, text, utc};
-use crate::Outcome;
+use crate::{batch, Outcome};
 
 /// How many groups are restored at a time.
 const CONCURRENCY: usize = 64;
@@ -246,28 +243,15 @@ impl Plan {
 
     /// Returns the groups that serve now. One that fails stops no other.
     fn carry_out(&mut self, target: &Target, catalog: Option<&Catalog>) -> Outcome<Vec<u64>> {
-        let (next, count) = (AtomicUsize::new(0), self.due.len());
-        let results = Mutex::new(BTreeMap::new());
-        let work = || {
-            while let Some(due) = self.due.get(next.fetch_add(1, Ordering::Relaxed)) {
-                let failure = due.restore(target, catalog).err().map(|error| error.to_string());
-                let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
-                let end = failure.as_deref().unwrap_or("restored");
-                eprintln!("[{}/{count}] group {}: {end}", results.len() + 1, due.group_id);
-                results.insert(due.group_id, failure);
-            }
+        let work = |due: &Due| match due.restore(target, catalog) {
+            Ok(()) => Ok("restored".to_string()),
+            Err(error) => Err(error.to_string()),
         };
-        thread::scope(|scope| {
-            let spawn = |_| thread::Builder::new().spawn_scoped(scope, work).map(drop);
-            (0..CONCURRENCY.min(count)).try_for_each(spawn)
-        })?;
-        let mut restored = Vec::new();
-        for (group_id, failure) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
-            match failure {
-                None => restored.push(group_id),
-                Some(why) => drop(self.failures.insert(group_id, why)),
-            }
-        }
+        let failures = batch::with_progress(&self.due, CONCURRENCY, |due| due.group_id, work)?;
+        let mut restored = Vec::from_iter(self.due.iter().map(|due| due.group_id));
+        restored.retain(|group_id| !failures.contains_key(group_id));
+        restored.sort_unstable();
+        self.failures.extend(failures);
         Ok(restored)
     }
 }

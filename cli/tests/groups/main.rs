@@ -6,5 +6,6 @@ mod catalog;
 mod cluster;
 #[path = "../page/mod.rs"]
 mod page;
+mod placement;
 mod recovery;
 mod restore;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::due::Due;
 use super::machine::{entry_of, outcome_of, Applied};
+use super::planner::{Planner, Standing};
 use super::state::{Command, Record};
 use super::transit::{Transit, TRANSIT_LENGTH_MAX};
 use crate::os::lock::Mutex;
@@ -17,7 +18,7 @@ use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{generation_of, Generation, Lineage, Site};
 use crate::{
     Change, ChangeKind, Code, Error, Group, GroupId, MemberRole, Metric, NodeId, Problem,
-    ProblemKind, Result, Scheduler, Storage,
+    ProblemKind, Result, Scheduler, Storage, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -66,6 +67,8 @@ pub struct Work {
     /// A group that the archive had, and the catalog lacked, when this node last looked.
     pub missing: Option<GroupId>,
     pub transit: Transit,
+    /// The members that this node has chosen for the groups that it is creating.
+    pub chosen: BTreeMap<GroupId, Vec<NodeId>>,
     /// The tasks of [`Agent::attend`].
     duties: BTreeSet<(GroupId, Duty)>,
     /// How many groups are sending their state, by the nodes that receive it.
@@ -158,6 +161,28 @@ impl Agent {
             return Err(Error::rejected(Code::UnknownMember, message));
         };
         Ok(Site { node_id, incarnation: member.incarnation.0, address: member.address })
+    }
+
+    /// The members of the catalog, as this node sees them.
+    pub fn standings(&self) -> Result<BTreeMap<NodeId, Standing>> {
+        let standing = |node_id| -> Result<Standing> {
+            let site = self.site_of(node_id)?;
+            let runs = self.node.reach(node_id) == Some(Uuid(site.incarnation));
+            Ok(match () {
+                () if self.applied.state().is_retiring(&site) => Standing::Retiring,
+                () if runs && self.node.has_space(node_id) == Some(true) => Standing::Available,
+                () => Standing::Away,
+            })
+        };
+        self.group.members()?.iter().map(|it| Ok((it.node_id, standing(it.node_id)?))).collect()
+    }
+
+    /// It also counts what is `chosen`, or concurrent calls would all take the same nodes.
+    pub fn planner(&self, standings: BTreeMap<NodeId, Standing>, work: &Work) -> Planner {
+        let state = self.applied.state();
+        let recorded = state.records().flat_map(|(_, it)| &it.members).map(|site| site.node_id);
+        let chosen = work.chosen.iter().filter(|(id, _)| state.record(**id).is_none());
+        Planner::new(standings, recorded.chain(chosen.flat_map(|(_, nodes)| nodes).copied()))
     }
 
     /// The replica that the catalog has started on this node, if it has one of these generations.

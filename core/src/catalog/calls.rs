@@ -1,12 +1,15 @@
 //! The calls of a catalog, from the program and from `raftctl`. Each records its decision in one
 //! entry, and then only waits: the nodes carry it out whether or not the caller lives.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::agent::{Agent, Condition};
 use super::creation::Intent;
 use super::group::{checked, CatalogGroup, GroupSpec};
 use super::placement::is_loading;
+use super::planner::Standing;
 use super::restore::{Fate, Selection};
 use super::state::{Command, Progress, Record};
 use crate::store::command::{decode, encode};
@@ -46,6 +49,13 @@ pub enum Request {
     ListEvicted,
     /// It has another answer: see [`Request::decode_own`].
     Own,
+    /// It has another answer: see [`Request::decode_standings`].
+    Standings,
+    /// Records whether a node is to give up its replicas. It moves none.
+    Retire {
+        node_id: NodeId,
+        is_retiring: bool,
+    },
 }
 
 impl Request {
@@ -61,6 +71,11 @@ impl Request {
 
     /// What a restore would do about each group id.
     pub fn decode_plan(answer: &[u8]) -> Result<Vec<(GroupId, Fate)>> {
+        decode(answer).ok_or_else(other_version)
+    }
+
+    /// The members of the catalog, and whether each takes replicas.
+    pub fn decode_standings(answer: &[u8]) -> Result<BTreeMap<NodeId, Standing>> {
         decode(answer).ok_or_else(other_version)
     }
 
@@ -92,6 +107,14 @@ impl Agent {
             }
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
             Request::Own => return Ok(encode(&(self.group.group_id(), self.counts().2))),
+            Request::Standings => {
+                self.read().await?;
+                return Ok(encode(&self.standings()?));
+            }
+            Request::Retire { node_id, is_retiring } => {
+                self.propose(Command::Retire { site: self.site_of(node_id)?, is_retiring }).await?;
+                Vec::new()
+            }
             Request::List => self.list().await?,
             Request::ListEvicted => {
                 self.read().await?;

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use super::agent::{Agent, Condition};
 use super::archive::{Past, CLOCK_GENERATION_MAX};
-use super::group::{checked, CatalogGroup, GroupSpec, DATA_BYTES_MAX};
+use super::group::{checked, CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Record};
 use crate::deliberate::{is_on, Bug};
 use crate::types::charter::{Charter, Generation, Site};
@@ -23,13 +23,26 @@ pub enum Intent {
     Restore,
 }
 
+/// Keeps a group's entry in `Work::chosen`.
+struct Choice<'a>(&'a Agent, GroupId);
+
+impl Drop for Choice<'_> {
+    fn drop(&mut self) {
+        self.0.work.lock().chosen.remove(&self.1);
+    }
+}
+
 impl Agent {
-    pub async fn create(&self, spec: GroupSpec, intent: Intent) -> Result<CatalogGroup> {
+    pub async fn create(&self, mut spec: GroupSpec, intent: Intent) -> Result<CatalogGroup> {
         let group_id = spec.group_id;
         self.check_spec(&spec)?;
         let is_free = || self.applied.state().is_free(group_id, &spec.backup);
         self.read().await?;
         if is_free() {
+            let _choice = match spec.members.is_empty() {
+                true => Some(self.choose(group_id, spec.voters, &mut spec.members)?),
+                false => None,
+            };
             match self.charter(&spec, intent).await {
                 Ok(charter) => {
                     let created = self.propose(Command::Create { group_id, charter }).await?;
@@ -56,6 +69,22 @@ impl Agent {
         existing.filter(|_| intent == Intent::Restore).ok_or(exists(group_id, "exists already"))
     }
 
+    fn choose(&self, id: GroupId, voters: u64, members: &mut Vec<NodeId>) -> Result<Choice<'_>> {
+        let refuse = |why| {
+            Err(Error::rejected(Code::InvalidArgument, format!("`voters` is {voters}, but {why}")))
+        };
+        if !(1..=MEMBERS_MAX as u64).contains(&voters) {
+            return refuse(format!("must be 1 to {MEMBERS_MAX}"));
+        }
+        let (standings, mut work) = (self.standings()?, self.work.lock());
+        *members = self.planner(standings, &work).choose(voters as usize);
+        if members.len() < voters as usize {
+            return refuse(format!("the catalog has only {} nodes that stay", members.len()));
+        }
+        work.chosen.insert(id, members.clone());
+        Ok(Choice(self, id))
+    }
+
     fn check_spec(&self, spec: &GroupSpec) -> Result<()> {
         let &GroupSpec { group_id, machine_version, ref data, .. } = spec;
         GroupOptions { machine_version, ..GroupOptions::new(group_id) }.check()?;
@@ -76,7 +105,8 @@ impl Agent {
     }
 
     async fn charter(&self, spec: &GroupSpec, intent: Intent) -> Result<Charter> {
-        let GroupSpec { group_id, members, mut data, mut machine_version, backup } = spec.clone();
+        let GroupSpec { group_id, members, mut data, mut machine_version, backup, .. } =
+            spec.clone();
         let members = checked(members)?;
         let source = match backup.is_empty() {
             true => None,

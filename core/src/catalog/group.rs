@@ -57,15 +57,16 @@ impl<F: GroupFactory> DeferredFactory for F {
 
 /// The fields of a [`GroupSpec`] that every program must set.
 #[allow(dead_code)] // Only the generator reads it.
-const REQUIRED: &[&str] = &["group_id", "members"];
+const REQUIRED: &[&str] = &["group_id"];
 
 /// A group that is to be created.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupSpec {
     /// Its id, which no other group of the cluster has, in the catalog or outside.
     pub group_id: GroupId,
-    /// The nodes of its voters. Each is a member of the catalog, and a majority must run.
+    /// The nodes of its voters. Each is a member of the catalog, and a majority must run. Without
+    /// any, the catalog chooses the nodes that run and have the fewest replicas.
     pub members: Vec<NodeId>,
     /// Application-defined bytes that every node can read, such as the kind of the group or its
     /// range of keys. At most 4 KiB. They never change.
@@ -77,12 +78,32 @@ pub struct GroupSpec {
     /// be of another group id. The group has at least the backup's `machine_version`, and the
     /// backup's `data` if it is given none. Without a name, the group begins empty.
     pub backup: String,
+    /// How many nodes the catalog chooses if `members` names none, at most 15.
+    pub voters: u64,
+}
+
+impl Default for GroupSpec {
+    fn default() -> GroupSpec {
+        GroupSpec {
+            group_id: 0,
+            members: Vec::new(),
+            data: Bytes::new(),
+            machine_version: 0,
+            backup: String::new(),
+            voters: 3,
+        }
+    }
 }
 
 impl GroupSpec {
-    /// A group with these members, and no data.
+    /// A group with these members, and no data. Without members, the catalog chooses them.
     pub fn new(group_id: GroupId, members: impl IntoIterator<Item = NodeId>) -> GroupSpec {
         GroupSpec { group_id, members: members.into_iter().collect(), ..GroupSpec::default() }
+    }
+
+    /// Sets `voters`.
+    pub fn with_voters(self, voters: u64) -> GroupSpec {
+        GroupSpec { voters, ..self }
     }
 
     /// Sets `data`.

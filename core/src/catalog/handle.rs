@@ -131,7 +131,8 @@ impl Catalog {
     /// **Errors**: `BackupsExist` if the id has backups, and `backup` is not the newest; those of
     /// the catalog's `backup_to`; `NotFound`, `Corrupted` or `WrongIdentity` for the backup;
     /// `GroupExists`; `UnknownMember` for a node that is not in the catalog;
-    /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;
+    /// `InvalidArgument`, also if the catalog has fewer nodes than `voters`; `TooLarge`;
+    /// `Unreachable` if no majority of the members runs;
     /// `NoSpace` if no majority of them, or of the catalog's voters, has space. With an unknown
     /// outcome: `Timeout` if no majority has started it in time; `OpenFailed` if its state machine
     /// has failed to open on this node; `Stopped` if its replica was stopped before it served.

@@ -14,7 +14,7 @@ use crate::{Bytes, GroupId, NodeId, Registration, StateMachine};
 /// Begins every command. The last byte is the version of the format.
 const MAGIC: [u8; 4] = *b"cat\x01";
 /// The same for a snapshot.
-const SNAPSHOT_MAGIC: [u8; 4] = *b"cat\x04";
+const SNAPSHOT_MAGIC: [u8; 4] = *b"cat\x05";
 
 pub struct CatalogMachine {
     pub applied: Arc<Applied>,

@@ -67,6 +67,7 @@ mod probe;
 mod agent;
 mod due;
 mod machine;
+mod planner;
 mod state;
 mod transit;
 
@@ -79,6 +80,9 @@ pub use group::{
     CatalogGroup, DeferredFactory, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX,
 };
 pub use handle::Catalog;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use planner::{Planner, Standing};
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use restore::{Fate, Selection};

@@ -12,7 +12,7 @@ use super::state::Record;
 use crate::backup::Backup;
 use crate::os::lock::Mutex;
 use crate::store::waiting::join_all;
-use crate::{Code, Error, GroupId, NodeId, Result, Uuid};
+use crate::{Code, Error, GroupId, Result};
 
 /// How many groups are looked up in the archive at a time.
 const LOOKUPS_MAX: usize = 8;
@@ -68,7 +68,13 @@ impl Agent {
         };
         join_all((0..LOOKUPS_MAX).map(look_up)).await;
         let mut fates = Vec::from_iter(std::mem::take(&mut *fates.lock()));
-        self.spread(&mut fates)?;
+        let standings = self.standings()?;
+        let mut planner = self.planner(standings, &self.work.lock());
+        for (_, fate) in &mut fates {
+            if let Fate::Restore(spec, backup) = fate {
+                spec.members = planner.choose((backup.voters as usize).clamp(1, MEMBERS_MAX));
+            }
+        }
         Ok(fates)
     }
 
@@ -141,39 +147,4 @@ impl Agent {
         );
         Err(Error::rejected(Code::GroupExists, message))
     }
-
-    /// Gives each group as many members as it had voters, if the catalog has that many. It takes
-    /// the nodes that run, and of those the ones with the fewest replicas.
-    fn spread(&self, fates: &mut [(GroupId, Fate)]) -> Result<()> {
-        let mut nodes = BTreeMap::new();
-        for member in self.group.members()? {
-            let site = self.site_of(member.node_id)?;
-            let is_away = self.node.reach(site.node_id) != Some(Uuid(site.incarnation));
-            nodes.insert(site.node_id, Candidate { is_away, replicas: 0, node_id: site.node_id });
-        }
-        for (_, record) in self.applied.state().records().filter(|(_, it)| !it.is_lost()) {
-            for site in &record.members {
-                nodes.entry(site.node_id).and_modify(|node| node.replicas += 1);
-            }
-        }
-        let mut nodes = Vec::from_iter(nodes.into_values());
-        for (_, fate) in fates {
-            let Fate::Restore(spec, backup) = fate else { continue };
-            nodes.sort_unstable();
-            for node in nodes.iter_mut().take((backup.voters as usize).clamp(1, MEMBERS_MAX)) {
-                node.replicas += 1;
-                spec.members.push(node.node_id);
-            }
-            spec.members.sort_unstable();
-        }
-        Ok(())
-    }
-}
-
-/// A node that could get a replica. The lowest one is the best.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Candidate {
-    is_away: bool,
-    replicas: usize,
-    node_id: NodeId,
 }

@@ -3,7 +3,7 @@
 //! A node deletes a replica only because of an *eviction*, never because a record is missing. So a
 //! catalog that has lost its state deletes nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -23,6 +23,8 @@ pub struct State {
     /// The ids whose deletion the archive has no note of yet, each with its last generation.
     deletions: BTreeMap<GroupId, Generation>,
     last_generation: Generation,
+    /// The nodes that are to give up their replicas. A new directory may use such an id again.
+    retiring: BTreeSet<(NodeId, [u8; 16])>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -134,6 +136,11 @@ pub enum Command {
     SkipGenerations(Generation),
     /// One of the following entries, which no node proposes either.
     Rebuild(Box<Rebuilt>),
+    /// Begins or cancels the retirement of a node.
+    Retire {
+        site: Site,
+        is_retiring: bool,
+    },
 }
 
 impl State {
@@ -188,12 +195,21 @@ impl State {
                 None
             }
             Command::Rebuild(group) => Some(self.rebuild(index, *group)),
+            Command::Retire { site, is_retiring } => {
+                self.retiring.retain(|(node_id, _)| *node_id != site.node_id);
+                self.retiring.extend(is_retiring.then_some((site.node_id, site.incarnation)));
+                None
+            }
         };
         changed.into_iter().collect()
     }
 
     pub fn last_generation(&self) -> Generation {
         self.last_generation
+    }
+
+    pub fn is_retiring(&self, site: &Site) -> bool {
+        self.retiring.contains(&(site.node_id, site.incarnation))
     }
 
     pub fn record(&self, group_id: GroupId) -> Option<&Record> {

@@ -397,7 +397,7 @@ fn bad_calls_are_refused_and_change_nothing() {
     assert_eq!(refused(GroupSpec::new(ROOM, [3])), Code::GroupExists);
     assert_eq!(refused(GroupSpec::new(CATALOG, [3])), Code::GroupExists);
     assert_eq!(refused(GroupSpec::new(0, [3])), Code::InvalidArgument);
-    assert_eq!(refused(GroupSpec::new(8, [])), Code::InvalidArgument);
+    assert_eq!(refused(GroupSpec::new(8, []).with_voters(4)), Code::InvalidArgument);
     assert_eq!(refused(GroupSpec::new(8, [1, 1])), Code::InvalidArgument);
     assert_eq!(refused(GroupSpec::new(8, [1, 9])), Code::UnknownMember);
     assert_eq!(refused(GroupSpec::new(8, [1]).with_data(vec![0; 4097])), Code::TooLarge);

@@ -14,7 +14,8 @@ pub struct libraft_group_spec {
     pub size: usize,
     /// Its id, which no other group of the cluster has, in the catalog or outside.
     pub group_id: u64,
-    /// The nodes of its voters. Each is a member of the catalog, and a majority must run.
+    /// The nodes of its voters. Each is a member of the catalog, and a majority must run. Without
+    /// any, the catalog chooses the nodes that run and have the fewest replicas.
     pub members: *const u64,
     pub members_count: usize,
     /// Application-defined bytes that every node can read, such as the kind of the group or its
@@ -28,6 +29,8 @@ pub struct libraft_group_spec {
     /// be of another group id. The group has at least the backup's `machine_version`, and the
     /// backup's `data` if it is given none. Without a name, the group begins empty.
     pub backup: *const c_char,
+    /// How many nodes the catalog chooses if `members` names none, at most 15.
+    pub voters: u64,
 }
 
 impl Input for libraft_group_spec {
@@ -47,6 +50,9 @@ impl Input for libraft_group_spec {
             }
             if !self.backup.is_null() {
                 read.backup = boundary::text(self.backup, "backup")?;
+            }
+            if self.voters != 0 {
+                read.voters = self.voters;
             }
         }
         Ok(read)

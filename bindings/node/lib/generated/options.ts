@@ -450,8 +450,11 @@ export interface LimitChanges {
 export interface GroupSpec {
   /** Its id, which no other group of the cluster has, in the catalog or outside. */
   groupId: Id;
-  /** The nodes of its voters. Each is a member of the catalog, and a majority must run. */
-  members: readonly Id[];
+  /**
+   * The nodes of its voters. Each is a member of the catalog, and a majority must run. Without any,
+   * the catalog chooses the nodes that run and have the fewest replicas.
+   */
+  members?: readonly Id[] | undefined;
   /**
    * Application-defined bytes that every node can read, such as the kind of the group or its range
    * of keys. At most 4 KiB. They never change.
@@ -459,7 +462,7 @@ export interface GroupSpec {
   data?: Bytes | undefined;
   /**
    * The version of its state machine from the first entry on. It rises later, as that of any group:
-   * see `machineVersion` in `GroupOptions`.
+   * see `machineVersion` in `GroupOptions`. By default 0.
    */
   machineVersion?: number | undefined;
   /**
@@ -468,4 +471,6 @@ export interface GroupSpec {
    * `data` if it is given none. Without a name, the group begins empty.
    */
   backup?: string | undefined;
+  /** How many nodes the catalog chooses if `members` names none, at most 15. By default 3. */
+  voters?: number | undefined;
 }

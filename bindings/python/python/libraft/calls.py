@@ -2156,11 +2156,12 @@ class Catalog(Handle):
     def create_group(
         self,
         group_id: int,
-        members: Iterable[int],
+        members: Iterable[int] | None = None,
         *,
         data: Data | None = None,
         machine_version: int = 0,
         backup: str | None = None,
+        voters: int = 3,
         timeout: float | None = DEFAULT,
     ) -> Future[records.CatalogGroup]:
         """Creates a group, which begins empty or from a backup. Completes when it has a leader,
@@ -2175,15 +2176,18 @@ class Catalog(Handle):
         Args:
             group_id: Its id, which no other group of the cluster has, in the catalog or outside.
             members: The nodes of its voters. Each is a member of the catalog, and a majority must
-                run.
+                run. Without any, the catalog chooses the nodes that run and have the fewest
+                replicas.
             data: Application-defined bytes that every node can read, such as the kind of the group
                 or its range of keys. At most 4 KiB. They never change.
             machine_version: The version of its state machine from the first entry on. It rises
-                later, as that of any group: see `machine_version` in `GroupOptions`.
+                later, as that of any group: see `machine_version` in `GroupOptions`. By default 0.
             backup: The name of a backup in the catalog's `backup_to`, with whose state the group
                 begins. It may be of another group id. The group has at least the backup's
                 `machine_version`, and the backup's `data` if it is given none. Without a name, the
                 group begins empty.
+            voters: How many nodes the catalog chooses if `members` names none, at most 15. By
+                default 3.
         """
         spec = {
             "group_id": group_id,
@@ -2191,6 +2195,7 @@ class Catalog(Handle):
             "data": data,
             "machine_version": machine_version,
             "backup": backup,
+            "voters": voters,
         }
         return submit("Catalog.create_group", timeout, self, spec)
 

@@ -375,7 +375,7 @@ impl FromArgument for libraft::store::LimitChanges {
 }
 
 impl Options for libraft::catalog::GroupSpec {
-    const NAMES: &[&str] = &["group_id", "members", "data", "machine_version", "backup"];
+    const NAMES: &[&str] = &["group_id", "members", "data", "machine_version", "backup", "voters"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
@@ -384,6 +384,7 @@ impl Options for libraft::catalog::GroupSpec {
             "data" => self.data = option.read()?,
             "machine_version" => self.machine_version = option.read()?,
             "backup" => self.backup = option.read()?,
+            "voters" => self.voters = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

@@ -59,7 +59,7 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
         "revision compacted_revision applied_index keys used_bytes history_bytes leases watchers
          idempotency_keys idempotency_bytes limits",
     ),
-    ("GroupSpec", "group_spec", "group_id members data machine_version backup"),
+    ("GroupSpec", "group_spec", "group_id members data machine_version backup voters"),
     (
         "CatalogGroup",
         "catalog_group",

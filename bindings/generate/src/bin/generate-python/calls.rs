@@ -209,12 +209,14 @@ impl Function {
         }
     }
 
-    /// Options are keywords. Required ones, and the lists of a transaction, may be positional.
+    /// Options are keywords. Required ones, and the lists of a transaction or of a new group, may
+    /// be positional.
     fn add_options(&mut self, name: &str, options: &Struct) {
         let mut names = Vec::new();
         for field in options.fields.iter().filter(|field| !field.ty.is(&Type::CheckpointStore)) {
-            let is_branch = options.name == "Txn" && matches!(field.ty, Type::List(_));
-            self.declare(declaration(field), field.is_required || is_branch);
+            let is_main_list = matches!(options.name.as_str(), "Txn" | "GroupSpec")
+                && matches!(field.ty, Type::List(_));
+            self.declare(declaration(field), field.is_required || is_main_list);
             let text = sentences(&[&field.text.spelled(&Python), &field.limits(["False", "True"])]);
             self.option_texts.push(format!("{}: {text}", field.name));
             names.push(field.name.clone());

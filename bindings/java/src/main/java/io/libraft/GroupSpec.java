@@ -11,12 +11,21 @@ public final class GroupSpec extends Options {
      *
      * @param groupId Its id, which no other group of the cluster has, in the catalog or
      *     outside.
-     * @param members The nodes of its voters. Each is a member of the catalog, and a majority
-     *     must run.
      */
-    public GroupSpec(long groupId, List<Long> members) {
+    public GroupSpec(long groupId) {
         set("groupId", groupId);
+    }
+
+    /**
+     * The nodes of its voters. Each is a member of the catalog, and a majority must run.
+     * Without any, the catalog chooses the nodes that run and have the fewest replicas.
+     *
+     * @param members the value
+     * @return this
+     */
+    public GroupSpec members(List<Long> members) {
         set("members", members);
+        return this;
     }
 
     /**
@@ -47,7 +56,7 @@ public final class GroupSpec extends Options {
      * The version of its state machine from the first entry on. It rises later, as that of any
      * group: see {@code machineVersion} in {@code GroupOptions}.
      *
-     * @param machineVersion the value
+     * @param machineVersion By default 0.
      * @return this
      */
     public GroupSpec machineVersion(long machineVersion) {
@@ -66,6 +75,17 @@ public final class GroupSpec extends Options {
      */
     public GroupSpec backup(String backup) {
         set("backup", backup);
+        return this;
+    }
+
+    /**
+     * How many nodes the catalog chooses if {@code members} names none, at most 15.
+     *
+     * @param voters By default 3.
+     * @return this
+     */
+    public GroupSpec voters(long voters) {
+        set("voters", voters);
         return this;
     }
 }

@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Test;
 /** Groups that a catalog creates, moves and deletes. */
 class CatalogTest {
     private static final long ROOM = 7;
-    private static final GroupSpec ALONE = new GroupSpec(ROOM, List.of(1L));
+    private static final GroupSpec ALONE = new GroupSpec(ROOM).voters(1);
 
     private final List<Node> opened = new ArrayList<>();
     private final Rooms rooms = new Rooms();

@@ -1,0 +1,148 @@
+//! `raftctl rebalance` and `raftctl retire`. Both plan from what the catalog has recorded, so a
+//! command that is repeated does what is left.
+
+use std::collections::BTreeMap;
+
+use libraft::catalog::{CatalogGroup, Planner, Request, Standing};
+use libraft::Change;
+use serde_json::json;
+
+use super::arguments::Moving;
+use super::{is_on, Catalog};
+use crate::arguments::Target;
+use crate::members::submit;
+use crate::replace::{call, member, view, votes, wait_for_deletions};
+use crate::text::{explain, print_table, some_of};
+use crate::{batch, Outcome};
+
+pub fn rebalance(Moving { target, concurrency }: &Moving) -> Outcome<()> {
+    let catalog = Catalog::connect(&target.directory)?;
+    let moved = carry_out(&catalog, catalog.standings()?, *concurrency)?;
+    let groups = catalog.list()?;
+    let mut rows = vec![["NODE", "REPLICAS", "STATE"].map(str::to_string).to_vec()];
+    let mut nodes = Vec::new();
+    for (node_id, standing) in catalog.standings()? {
+        let replicas = groups.iter().filter(|group| is_on(group, node_id)).count();
+        let state = match standing {
+            Standing::Available => "available",
+            Standing::Away => "away",
+            Standing::Retiring => "retiring",
+        };
+        rows.push(vec![node_id.to_string(), replicas.to_string(), state.to_string()]);
+        nodes.push(json!({ "node_id": node_id, "replicas": replicas, "state": state }));
+    }
+    match target.json {
+        true => println!("{}", json!({ "moved": moved, "nodes": nodes })),
+        false => print_table(&rows),
+    }
+    Ok(())
+}
+
+pub fn retire(Moving { target, concurrency }: &Moving, node_id: u64) -> Outcome<()> {
+    let catalog = Catalog::connect(&target.directory)?;
+    let is_member = catalog.standings()?.contains_key(&node_id);
+    if is_member {
+        catalog.call(&Request::Retire { node_id, is_retiring: true })?;
+    }
+    let mut moved = 0;
+    // A creation that was under way, or one that names the node, may give it another group.
+    while catalog.list()?.iter().any(|group| is_on(group, node_id)) {
+        let mut standings = catalog.standings()?;
+        standings.insert(node_id, Standing::Retiring);
+        moved += carry_out(&catalog, standings, *concurrency)?;
+    }
+    if is_member {
+        leave(target, &catalog, node_id).map_err(|error| {
+            format!("node {node_id} has no replica, but is still in the catalog: {error}")
+        })?;
+    }
+    match target.json {
+        true => println!("{}", json!({ "moved": moved })),
+        false => println!("node {node_id} has no replica, and is not in the catalog"),
+    }
+    Ok(())
+}
+
+pub fn cancel_retirement(target: &Target, node_id: u64) -> Outcome<()> {
+    Catalog::connect(&target.directory)?.call(&Request::Retire { node_id, is_retiring: false })?;
+    match target.json {
+        true => println!("{}", json!({ "moved": 0 })),
+        false => println!("node {node_id} takes replicas again"),
+    }
+    Ok(())
+}
+
+/// Makes the planner's moves, and waits for those that have begun earlier. Returns their number.
+fn carry_out(
+    catalog: &Catalog,
+    standings: BTreeMap<u64, Standing>,
+    concurrency: u8,
+) -> Outcome<usize> {
+    let mut groups = catalog.list()?;
+    let plan = Planner::moves(standings.clone(), &groups);
+    let moves_of = |group: &CatalogGroup| plan.get(&group.group_id).map_or(&[][..], Vec::as_slice);
+    let stranded = |group: &CatalogGroup| {
+        let is_retiring = |node: &u64| standings.get(node) == Some(&Standing::Retiring);
+        let stays = |node: &u64| moves_of(group).iter().all(|(from, _)| from != node);
+        group.members.iter().copied().filter(is_retiring).find(stays)
+    };
+    groups
+        .retain(|it| !moves_of(it).is_empty() || !it.leaving.is_empty() || stranded(it).is_some());
+    // Those that an earlier run could not move must not hold up the others again.
+    groups.sort_by_key(|group| !group.settled);
+
+    let work = |group: &CatalogGroup| {
+        let (group_id, mut done) = (group.group_id, Vec::new());
+        for &(from, to) in moves_of(group) {
+            // The catalog would record the move, and keep the group waiting for that node.
+            let standings = catalog.standings().map_err(|error| error.to_string())?;
+            if standings.get(&to) != Some(&Standing::Available) {
+                return Err(format!("node {to} is no longer available"));
+            }
+            call(catalog, group_id, &Request::Move { group_id, from, to })?;
+            done.push(format!("moved from node {from} to node {to}"));
+        }
+        if let Some(node) = stranded(group) {
+            return Err(format!(
+                "no available node can take its replica from node {node}. Add or start a node, or \
+                 give the group fewer voters with `raftctl set-members`"
+            ));
+        }
+        // A move that names a member only waits for the one that has begun.
+        if let ([], [from, ..], [to, ..]) = (&done[..], &group.leaving[..], &group.members[..]) {
+            call(catalog, group_id, &Request::Move { group_id, from: *from, to: *to })?;
+            done.push(format!("moved from node {from}"));
+        }
+        Ok(done.join(", and "))
+    };
+    let failures = batch::with_progress(&groups, concurrency.into(), |it| it.group_id, work)?;
+    if failures.is_empty() {
+        return Ok(groups.iter().map(|group| moves_of(group).len().max(1)).sum());
+    }
+    let failed = some_of(&Vec::from_iter(failures.into_keys()));
+    Err(format!("the groups {failed} have not moved. Repair the cause, and repeat the command")
+        .into())
+}
+
+/// Removes a node from the catalog's own group. An available learner gets its vote, if any.
+fn leave(target: &Target, catalog: &Catalog, node_id: u64) -> Outcome<()> {
+    let (catalog_id, _) = catalog.id_and_evictions()?;
+    let own = view(&target.directory, catalog_id)?;
+    wait_for_deletions(catalog, &own, node_id)?;
+    let mut nodes = catalog.standings()?;
+    nodes.retain(|node, it| {
+        *it == Standing::Available && member(&own, *node).is_some() && !votes(&own, *node)
+    });
+    let heir = nodes.into_keys().next().filter(|_| votes(&own, node_id));
+    let steps = heir.map(Change::promote).into_iter().chain([Change::remove(node_id)]);
+    submit(&target.directory, catalog_id, &Vec::from_iter(steps))?;
+    match heir {
+        Some(heir) => explain(target.json, &format!("node {heir} votes in the catalog now")),
+        None if votes(&own, node_id) => explain(
+            target.json,
+            "the catalog has one voter fewer, since it has no available learner",
+        ),
+        None => {}
+    }
+    Ok(())
+}

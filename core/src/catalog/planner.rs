@@ -1,0 +1,231 @@
+//! Decides which nodes have the replicas. It only counts them, and knows no sizes, loads or racks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::group::CatalogGroup;
+use crate::{GroupId, NodeId};
+
+/// Whether a node takes replicas. The best comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Standing {
+    Available,
+    /// It cannot be reached, or its log is full. It keeps what it has.
+    Away,
+    /// It is to give up all of its replicas.
+    Retiring,
+}
+
+/// The nodes of a catalog, and how many replicas each has or is to get.
+pub struct Planner {
+    standings: BTreeMap<NodeId, Standing>,
+    counts: BTreeMap<NodeId, usize>,
+}
+
+/// The replicas that each node may pass on, as positions in a list of groups.
+type Offers = BTreeMap<NodeId, BTreeSet<usize>>;
+
+impl Planner {
+    /// `replicas` has the node of each replica.
+    pub fn new(
+        standings: BTreeMap<NodeId, Standing>,
+        replicas: impl IntoIterator<Item = NodeId>,
+    ) -> Planner {
+        let mut counts = BTreeMap::from_iter(standings.keys().map(|node| (*node, 0)));
+        replicas.into_iter().for_each(|node| *counts.entry(node).or_default() += 1);
+        Planner { standings, counts }
+    }
+
+    /// The members of a new group: the available nodes with the fewest replicas. Nodes that are
+    /// away only fill the places that would stay empty. With too few nodes, it returns fewer.
+    pub fn choose(&mut self, voters: usize) -> Vec<NodeId> {
+        let mut nodes = [self.ranked(Standing::Available), self.ranked(Standing::Away)].concat();
+        nodes.truncate(voters);
+        nodes.iter().for_each(|node| *self.counts.entry(*node).or_default() += 1);
+        nodes.sort_unstable();
+        nodes
+    }
+
+    /// The fewest moves, each from a node and to one, that empty the retiring nodes and bring the
+    /// available ones within one replica of each other. A replica stays on a retiring node if all
+    /// available ones have its group.
+    #[cfg_attr(not(feature = "internals"), allow(dead_code))] // Only `raftctl` calls it.
+    pub fn moves(
+        standings: BTreeMap<NodeId, Standing>,
+        groups: &[CatalogGroup],
+    ) -> BTreeMap<GroupId, Vec<(NodeId, NodeId)>> {
+        let mut members = Vec::from_iter(groups.iter().map(|group| group.members.clone()));
+        let mut planner = Planner::new(standings, members.concat());
+        // These replicas move anyway, so another target costs nothing.
+        let mut offers = planner.vacate(&mut members);
+        while planner.shift(&mut members, &mut offers) {}
+        for (position, _) in groups.iter().enumerate().filter(|(_, it)| planner.can_move(it)) {
+            for node in &members[position] {
+                offers.entry(*node).or_default().insert(position);
+            }
+        }
+        while planner.shift(&mut members, &mut offers) {}
+
+        let moves = groups.iter().zip(members).map(|(group, new)| {
+            let sources = group.members.iter().copied().filter(|node| !new.contains(node));
+            let targets = new.iter().copied().filter(|node| !group.members.contains(node));
+            (group.group_id, Vec::from_iter(sources.zip(targets)))
+        });
+        moves.filter(|(_, moves)| !moves.is_empty()).collect()
+    }
+
+    /// Gives each replica of a retiring node to the emptiest node that lacks its group.
+    fn vacate(&mut self, groups: &mut [Vec<NodeId>]) -> Offers {
+        let mut moved = Offers::new();
+        for from in self.ranked(Standing::Retiring) {
+            for (position, members) in groups.iter_mut().enumerate() {
+                let mut targets = self.ranked(Standing::Available).into_iter();
+                if let Some(to) =
+                    targets.find(|to| members.contains(&from) && !members.contains(to))
+                {
+                    self.pass(members, from, to);
+                    moved.entry(to).or_default().insert(position);
+                }
+            }
+        }
+        moved
+    }
+
+    /// Passes a replica from the fullest node that can give one to the emptiest that can take it,
+    /// if that has at least two fewer. Where the taker has all groups that the giver offers, others
+    /// take one replica and give another: this is an augmenting path, as in a bipartite matching.
+    fn shift(&mut self, groups: &mut [Vec<NodeId>], offers: &mut Offers) -> bool {
+        let nodes = self.ranked(Standing::Available);
+        for &giver in nodes.iter().rev() {
+            // Breadth first: each node that is reached, with the steps that lead to it.
+            let (mut paths, mut next) = (vec![(giver, Vec::new())], 0);
+            while let Some((from, path)) = paths.get(next).cloned() {
+                for &to in &nodes {
+                    if paths.iter().any(|(reached, _)| *reached == to) {
+                        continue;
+                    }
+                    let mut offered = offers.get(&from).into_iter().flatten();
+                    if let Some(&position) = offered.find(|it| !groups[**it].contains(&to)) {
+                        paths.push((to, [&path[..], &[(position, from, to)]].concat()));
+                    }
+                }
+                next += 1;
+            }
+            paths.retain(|(taker, _)| self.counts[taker] + 2 <= self.counts[&giver]);
+            let Some((_, path)) = paths.into_iter().min_by_key(|(taker, _)| self.counts[taker])
+            else {
+                continue;
+            };
+            for (position, from, to) in path {
+                self.pass(&mut groups[position], from, to);
+                offers.entry(from).or_default().remove(&position);
+                offers.entry(to).or_default().insert(position);
+            }
+            return true;
+        }
+        false
+    }
+
+    fn pass(&mut self, members: &mut Vec<NodeId>, from: NodeId, to: NodeId) {
+        members.retain(|node| *node != from);
+        members.push(to);
+        self.counts.entry(from).and_modify(|count| *count -= 1);
+        self.counts.entry(to).and_modify(|count| *count += 1);
+    }
+
+    /// A move of any other group would only wait.
+    fn can_move(&self, group: &CatalogGroup) -> bool {
+        let runs =
+            |node: &&NodeId| self.standings.get(node).is_some_and(|it| *it != Standing::Away);
+        group.settled && 2 * group.members.iter().filter(runs).count() > group.members.len()
+    }
+
+    /// The nodes with this standing, the emptiest first.
+    fn ranked(&self, standing: Standing) -> Vec<NodeId> {
+        let nodes = self.standings.iter().filter(|(_, it)| **it == standing);
+        let mut nodes = Vec::from_iter(nodes.map(|(node, _)| *node));
+        nodes.sort_by_key(|node| self.counts[node]);
+        nodes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Standing::{Available, Away, Retiring};
+    use super::*;
+
+    fn nodes(standings: &[Standing]) -> BTreeMap<NodeId, Standing> {
+        (1..).zip(standings.iter().copied()).collect()
+    }
+
+    fn groups(members: &[&[NodeId]]) -> Vec<CatalogGroup> {
+        let group = |(group_id, members): (GroupId, &&[NodeId])| CatalogGroup {
+            group_id,
+            members: members.to_vec(),
+            settled: true,
+            ..CatalogGroup::default()
+        };
+        (0..).zip(members).map(group).collect()
+    }
+
+    #[test]
+    fn a_new_group_gets_the_emptiest_nodes_and_one_that_is_away_only_for_lack_of_others() {
+        let standings = nodes(&[Available, Away, Available, Retiring, Available]);
+        let mut planner = Planner::new(standings, [1, 1, 3]);
+        assert_eq!(planner.choose(2), [3, 5]);
+        assert_eq!(planner.choose(1), [5]);
+        assert_eq!(planner.choose(3), [1, 3, 5]);
+        assert_eq!(planner.choose(5), [1, 2, 3, 5]);
+    }
+
+    #[test]
+    fn nodes_that_are_away_and_groups_that_would_wait_are_left_alone() {
+        let mut all = groups(&[&[1, 2], &[1], &[2], &[2], &[1]]);
+        all[1].settled = false;
+        let moves = Planner::moves(nodes(&[Available, Away, Available, Away]), &all);
+        assert_eq!(moves, BTreeMap::from([(4, vec![(1, 3)])]));
+    }
+
+    #[test]
+    fn a_replica_that_no_node_can_take_stays() {
+        let moves = Planner::moves(nodes(&[Retiring, Available, Away]), &groups(&[&[1, 2], &[1]]));
+        assert_eq!(moves, BTreeMap::from([(1, vec![(1, 2)])]));
+    }
+
+    /// A set of the nodes 1 to 4 is four bits, and a layout is four such groups.
+    #[test]
+    fn every_small_layout_is_evened_out_with_as_few_moves_as_a_full_search_finds() {
+        let sets = |layout: u16| [0, 4, 8, 12].map(|shift| layout >> shift & 15);
+        let sizes = |layout| sets(layout).map(u16::count_ones);
+        for (fourth, available) in [(Available, 4), (Retiring, 3)] {
+            let is_even = |layout: &u16| {
+                let counts = [0, 1, 2, 3].map(|node| (layout & 0x1111 << node).count_ones());
+                let (used, rest) = counts.split_at(available);
+                used.iter().all(|a| used.iter().all(|b| *a <= b + 1))
+                    && rest.iter().all(|n| *n == 0)
+            };
+            let mut even: BTreeMap<_, Vec<u16>> = BTreeMap::new();
+            (0..=u16::MAX)
+                .filter(is_even)
+                .for_each(|it| even.entry(sizes(it)).or_default().push(it));
+            for layout in (0..=u16::MAX).filter(|it| even.contains_key(&sizes(*it))) {
+                let members = sets(layout)
+                    .map(|set| Vec::from_iter((1..=4).filter(|node| set >> (node - 1) & 1 == 1)));
+                let all = groups(&members.each_ref().map(Vec::as_slice));
+                let moves = Planner::moves(nodes(&[Available, Available, Available, fourth]), &all);
+                let (mut after, mut count) = (layout, 0);
+                for (group, moves) in &moves {
+                    for (from, to) in moves {
+                        after ^= (1 << (from - 1) | 1 << (to - 1)) << (4 * group);
+                        count += 1;
+                    }
+                }
+                let fewest =
+                    even[&sizes(layout)].iter().map(|it| (it & !layout).count_ones()).min();
+                assert!(is_even(&after) && sizes(after) == sizes(layout), "{members:?}: {moves:?}");
+                assert_eq!(Some(count), fewest, "{members:?}: {moves:?}");
+            }
+        }
+    }
+}
