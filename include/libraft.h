@@ -1259,6 +1259,9 @@ typedef struct libraft_credentials {
 //   all groups together. A quarter is for this node's pending proposals, and a thirty-second for
 //   caches. A group may hold half of what the others leave, within its own limits, so a busy one
 //   does not starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+// - `clients_max`: How many clients of other hosts may be connected to this node's port. Each
+//   takes a file descriptor. With 0, the node serves none. Without `cluster_key` or `certificate`,
+//   every client is an admin. By default 0; from 0 to 65,536.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
@@ -1516,6 +1519,15 @@ int32_t libraft_find_backup(const struct libraft_storage *archive, uint64_t grou
 
 // Frees a result whose function says so, and all that it points to. Ignores any other address.
 void libraft_free(const void *result);
+
+// Derives the key of a client from the cluster key. The result is a secret, but gives only its
+// role, only for a time, and can issue no other key.
+//
+// `role` is `read`, `write` or `admin`. `name` appears in the logs of the nodes: 1 to 64
+// letters, digits and `-._~`. Free `*text` with libraft_free.
+int32_t libraft_generate_client_key(const char *cluster_key, const char *cluster, const char *name,
+                                    const char *role, uint64_t valid_for_ms, const char **text,
+                                    struct libraft_error **error);
 
 // Generates a secret for the option `cluster_key`. Give all nodes the same one. Free `*text`
 // with libraft_free.

@@ -546,6 +546,17 @@ int32_t libraft_store_compare_and_set(struct libraft_store *store, const void *k
                                       const libraft_call_options *how, libraft_call **call,
                                       libraft_error **error);
 
+// Uses a store of other hosts, as a client: without a directory, and without a vote. `addresses`
+// are those of some members, separated by commas; their nodes need the option "clients_max". The
+// client learns the others, and goes to another one when its own dies, hangs or has no leader.
+// Watches, leases and locks continue there. `client_key` is from `raftctl client-key`, or the path
+// of a file that has it; NULL for nodes whose connections are plain.
+//
+// Blocks until a member has answered. Fails with LIBRAFT_ERR_UNREACHABLE,
+// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+int32_t libraft_store_connect(const char *addresses, const char *client_key, uint64_t group_id,
+                              struct libraft_store **store, libraft_error **error);
+
 // Deletes a key. Returns whether it existed. Result: libraft_call_get_flag.
 int32_t libraft_store_delete(struct libraft_store *store, const void *key, size_t key_len,
                              const struct libraft_store_write_options *options,

@@ -120,22 +120,12 @@ pub fn age(seconds: u64) -> String {
     }
 }
 
-/// The time as `2026-01-31 23:59:59`. The date is computed with Howard Hinnant's `civil_from_days`.
+/// The time as `2026-01-31 23:59:59`; 0 stands for an unknown one.
 pub fn utc(seconds: u64) -> String {
     if seconds == 0 {
         return "not known".to_string();
     }
-    let (days, second) = (seconds / 86_400 + 719_468, seconds % 86_400);
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
-    let year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    let (hour, minute) = (second / 3600, second / 60 % 60);
-    format!("{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{:02}", second % 60)
+    libraft::printable::utc(seconds)
 }
 
 /// The inverse of [`utc`]. It also takes RFC 3339 with `Z`, and a time without its seconds.

@@ -233,7 +233,41 @@ static void a_fork_is_safe_while_other_threads_use_the_handles(void) {
   close_store(store);
 }
 
+static void a_client_with_a_key_works_also_in_a_forked_child(void) {
+  const char *cluster_key = NULL, *client_key = NULL;
+  OK(libraft_generate_cluster_key(&cluster_key, &failure));
+  OK(libraft_generate_client_key(cluster_key, "tests", "c", "write", 600000, &client_key, &failure));
+  libraft_credentials credentials = {.size = sizeof credentials, .cluster_key = cluster_key};
+  libraft_node_options of_node = node_options(1, fresh_directory());
+  of_node.credentials = &credentials;
+  of_node.tuning = "segment_bytes=4194304 clients_max=2";
+  libraft_node *node = NULL;
+  libraft_store *store = NULL, *client = NULL;
+  char address[64];
+  OK(libraft_node_open(&of_node, &node, &failure));
+  node_address(node, address, sizeof(address));
+  libraft_initial_member member = {sizeof(libraft_initial_member), 1, address};
+  libraft_group_options options = store_options(&member);
+  OK(libraft_store_start(node, &options, &store, &failure));
+  EXPECT(LIBRAFT_ERR_HANDSHAKE_REFUSED, libraft_store_connect(address, NULL, 1, &client, &failure));
+  OK(libraft_store_connect(address, client_key, 1, &client, &failure));
+  pid_t child = fork_child();
+  if (child == 0) {
+    put(client, "from", "child");
+    end_child();
+  }
+  expect_success(child);
+  CHECK(has(client, "from", "child") && has(store, "from", "child"));
+  close_store(client);
+  close_store(store);
+  OK(libraft_node_close(node, NULL, NULL, &failure));
+  libraft_node_free(node);
+  libraft_free(client_key);
+  libraft_free(cluster_key);
+}
+
 int main(void) {
+  RUN(a_client_with_a_key_works_also_in_a_forked_child);
   RUN(a_forked_child_takes_over_from_a_killed_process_and_no_keyed_write_doubles);
   RUN(a_program_can_exit_with_an_open_store_a_held_lock_and_a_waiting_call);
   RUN(a_forked_child_uses_the_store_but_inherits_no_lock_or_lease);

@@ -52,6 +52,14 @@ inline Result<std::string> generate_cluster_key() {
   return detail::fetched<std::string>(libraft_generate_cluster_key);
 }
 
+/// Derives the key of a client from the cluster key: see libraft_generate_client_key.
+inline Result<std::string> generate_client_key(const std::string &cluster_key,
+                                               const std::string &cluster, const std::string &name,
+                                               const std::string &role, std::uint64_t valid_for_ms) {
+  return detail::fetched<std::string>(libraft_generate_client_key, cluster_key.c_str(),
+                                      cluster.c_str(), name.c_str(), role.c_str(), valid_for_ms);
+}
+
 /// The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
 struct NodeOptions {
   /// The name of the cluster, 1 to 128 bytes. Nodes refuse nodes of other clusters.

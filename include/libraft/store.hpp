@@ -54,6 +54,14 @@ class Store : public detail::Handle<libraft_store, detail::close_store> {
     return detail::fetched<Store>(libraft_store_attach, directory.c_str(), group_id);
   }
 
+  /// Uses a store of other hosts, as a client: see libraft_store_connect. `addresses` are separated
+  /// by commas. Blocks until a member has answered.
+  static Result<Store> connect(const std::string &addresses, const std::string &client_key,
+                               std::uint64_t group_id = 1) {
+    return detail::fetched<Store>(libraft_store_connect, addresses.c_str(), client_key.c_str(),
+                                  group_id);
+  }
+
   /// Completes when this member has caught up with the leader. The default timeout is 30 seconds.
   Call<void> wait_ready(How<void> how = {}) { return call(how, libraft_store_wait_ready); }
 

@@ -30,6 +30,19 @@ void wait_for_contenders(libraft::Store &store, std::uint64_t count) {
 
 }  // namespace
 
+TEST_CASE("a client reads a store with a key that allows no more") {
+  libraft::NodeOptions options = node_options(fresh_directory());
+  options.credentials.cluster_key = ok(libraft::generate_cluster_key());
+  options.tuning["clients_max"] = 1;
+  libraft::Store store = ok(libraft::Store::open(options, group_options()));
+  done(store.put("a", "b"));
+  const std::string key = ok(libraft::generate_client_key(options.credentials.cluster_key,
+                                                          options.cluster, "c", "read", 600000));
+  const std::string address = ok(ok(store.group()).members()).at(0).address;
+  libraft::Store client = ok(libraft::Store::connect(address, key));
+  CHECK(done(client.get("a")).value_or(libraft::Item()).value == "b");
+}
+
 TEST_CASE("keys and values of a store may hold any bytes") {
   libraft::Store store = open_store();
   const std::string key("a\0\xff", 3);

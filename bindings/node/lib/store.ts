@@ -52,6 +52,23 @@ export class Store extends StoreCalls implements AsyncDisposable {
     return open('Runtime.attach_store', [directory, groupId], options);
   }
 
+  /**
+   * Uses a store of other hosts, as a client: without a directory, and without a vote. `addresses`
+   * are those of some members, whose nodes need `clientsMax`. The client learns the others, and goes
+   * to another one when its own dies, hangs or has no leader. Watches, leases and locks continue.
+   *
+   * `clientKey` is from `raftctl client-key`, or the path of a file that has it. `groupId` is 1 by
+   * default. Fails with `UNREACHABLE`, `GROUP_NOT_FOUND`, `PERMISSION_DENIED` or `HANDSHAKE_REFUSED`.
+   */
+  static connect(
+    addresses: readonly string[],
+    clientKey?: string,
+    groupId?: Id,
+    options?: CallOptions,
+  ): Promise<Store> {
+    return open('Runtime.connect_store', [addresses, clientKey, groupId], options);
+  }
+
   /** Watches the changes of a range. The timeout is that of its start; the signal ends it all. */
   override async watch(range: KeyRange, options?: WatchOptions & CallOptions): Promise<Watch> {
     const watch = await super.watch(range, options);

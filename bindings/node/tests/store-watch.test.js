@@ -5,7 +5,8 @@
 const assert = require('node:assert/strict');
 const { getEventListeners } = require('node:events');
 const test = require('node:test');
-const { errorOf, eventually, openStore } = require('./support.js');
+const { Store, generateClientKey, generateClusterKey } = require('libraft');
+const { cleanup, errorOf, eventually, openStore, storeOptions } = require('./support.js');
 
 const DONE = { value: undefined, done: true };
 
@@ -73,4 +74,17 @@ test('a watch reports compacted history or a closed store, and then ends', async
   await store.close();
   assert.equal((await waiting).code, 'CLOSED');
   assert.deepEqual([await behind.next(), await current.next()], [DONE, DONE]);
+});
+
+test('a client watches a store of another host', async (t) => {
+  const clusterKey = generateClusterKey();
+  const store = await openStore(t, undefined, { clusterKey, clientsMax: 1 });
+  await store.waitReady();
+  const key = generateClientKey(clusterKey, storeOptions('').cluster, 'web', 'read', 600_000);
+  const client = await Store.connect([store.group.members()[0].address], key);
+  cleanup(t, () => client.close());
+  const watch = await client.watch({ prefix: 'a' });
+  await store.put('a', 'b');
+  assert.equal(String((await watch.next()).value.item.key), 'a');
+  assert.equal((await errorOf(client.put('a', 'c'))).code, 'PERMISSION_DENIED');
 });

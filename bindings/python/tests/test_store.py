@@ -98,6 +98,17 @@ def test_leaving_the_block_of_a_lease_or_a_lock_deletes_its_keys(store: Store) -
     assert (keys(store.range(start="a", end="d")), store.lease_info(lease)) == ("", None)
 
 
+def test_a_client_has_the_role_of_its_key(tmp_path: Path) -> None:
+    cluster_key = libraft.generate_cluster_key()
+    with open_store(tmp_path, cluster_key=cluster_key, clients_max=1) as store:
+        store.put("a", "b")
+        key = libraft.generate_client_key(cluster_key, "tests", "web", "read", 600)
+        with Store.connect([store.group.members()[0].address], key) as client:
+            assert keys(client.range("a")) == "a"
+            with fails(Code.PERMISSION_DENIED):
+                client.put("a", "c")
+
+
 def test_the_collector_releases_no_lock_and_closes_the_store_after_it(tmp_path: Path) -> None:
     lost = open_store(tmp_path).lock("a", ttl=60).lost
     gc.collect()

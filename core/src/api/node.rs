@@ -15,6 +15,7 @@ use crate::options::{GroupOptions, NodeOptions};
 use crate::os::socket::OwnedSocket;
 use crate::runtime::{Command, GroupHandle, Handler, HealthReport, NodeHandle, SteppedNode};
 use crate::security::Credentials;
+use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::problem::Problem;
@@ -237,7 +238,7 @@ impl Node {
 
     /// Answers the requests that other processes of this host send to `name` with a
     /// [`ControlClient`](crate::ControlClient). They use the socket in the data directory, which
-    /// only root and the user of this process can open.
+    /// only root and the user of this process can open. Clients of other hosts need the role admin.
     ///
     /// **Threads**: `handler` is called on one thread for all clients, in the order of each one's
     /// requests. It must not block: [`Scheduler::spawn`] makes a [`Pending`] of a future. That call
@@ -249,8 +250,21 @@ impl Node {
         name: &str,
         handler: impl Fn(Bytes) -> Pending<'static, Bytes> + Send + Sync + 'static,
     ) -> Result<Registration> {
-        let handler =
-            Arc::new(move |request, callback| handler(request).start_with_cancel(callback));
+        self.add_client_handler(name, move |request, role| {
+            role.check(ClientRole::Admin).map(|()| handler(request))
+        })
+    }
+
+    /// Like [`add_control_handler`](Node::add_control_handler), but `handler` gets the requests of
+    /// all clients, each with its role, and must refuse those that the role does not allow.
+    pub fn add_client_handler(
+        &self,
+        name: &str,
+        handler: impl Fn(Bytes, ClientRole) -> Result<Pending<'static, Bytes>> + Send + Sync + 'static,
+    ) -> Result<Registration> {
+        let handler = Arc::new(move |request, role, callback| {
+            handler(request, role)?.start_with_cancel(callback)
+        });
         self.register(Handler::Control { name: name.to_string(), handler })
     }
 

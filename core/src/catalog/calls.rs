@@ -14,7 +14,7 @@ use super::restore::{Fate, Selection};
 use super::state::{Command, Progress, Record};
 use crate::store::command::{decode, encode};
 use crate::types::charter::Generation;
-use crate::{Bytes, Code, Error, GroupId, NodeId, Outcome, ProblemKind, Result};
+use crate::{Bytes, ClientRole, Code, Error, GroupId, NodeId, Outcome, ProblemKind, Result};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
@@ -90,8 +90,12 @@ fn other_version() -> Error {
 }
 
 impl Agent {
-    pub async fn serve(&self, request: &[u8]) -> Result<Bytes> {
-        let groups = match decode(request).ok_or_else(other_version)? {
+    pub async fn serve(&self, request: &[u8], role: ClientRole) -> Result<Bytes> {
+        let request = decode(request).ok_or_else(other_version)?;
+        if !matches!(request, Request::Own | Request::List | Request::ListEvicted) {
+            role.check(ClientRole::Admin)?;
+        }
+        let groups = match request {
             Request::Create(spec) => vec![self.create(spec, Intent::Create).await?],
             Request::Override(spec) => vec![self.create(spec, Intent::Override).await?],
             Request::Restore(spec) => vec![self.create(spec, Intent::Restore).await?],

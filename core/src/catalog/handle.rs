@@ -189,7 +189,7 @@ impl Catalog {
     #[doc(hidden)]
     pub fn serve(&self, request: &super::Request) -> Pending<'static, crate::Bytes> {
         let request = request.encode();
-        self.call(move |agent| async move { agent.serve(&request).await })
+        self.call(move |agent| async move { agent.serve(&request, crate::ClientRole::Admin).await })
     }
 
     fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
@@ -219,9 +219,9 @@ fn add_handlers(
         move || started.get().and_then(Weak::upgrade)
     });
     let scheduler = node.scheduler()?;
-    let control = node.add_control_handler(HANDLER_NAME, move |request| {
+    let control = node.add_client_handler(HANDLER_NAME, move |request, role| {
         let agent = for_control().ok_or(Error::rejected(Code::Stopped, "the catalog is stopped"));
-        scheduler.spawn(async move { agent?.serve(&request).await })
+        Ok(scheduler.spawn(async move { agent?.serve(&request, role).await }))
     });
     let exists =
         |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");

@@ -124,6 +124,10 @@ pub struct NodeOptions {
     /// group may hold half of what the others leave, within its own limits, so a busy one does not
     /// starve a quiet one.
     pub memory_bytes_max: u64,
+    /// How many clients of other hosts may be connected to this node's port. Each takes a file
+    /// descriptor. With 0, the node serves none. Without `cluster_key` or `certificate`, every
+    /// client is an admin.
+    pub clients_max: u64,
 }
 
 impl NodeOptions {
@@ -204,6 +208,7 @@ impl Default for NodeOptions {
             snapshot_transfers_max: 8,
             connector: None,
             memory_bytes_max: 2 << 30,
+            clients_max: 0,
         }
     }
 }
@@ -418,6 +423,7 @@ ranges!(NodeOptions {
     segments_max: 2..=4096,
     snapshot_transfers_max: 1..=256,
     memory_bytes_max: 1 << 20..=1 << 50,
+    clients_max: 0..=65_536,
 });
 
 ranges!(GroupOptions {

@@ -1,9 +1,10 @@
-//! Admits control connections, from the socket in the data directory and from other nodes, and
-//! gives them to the node's polling thread.
+//! Admits control connections, from the socket in the data directory, from other nodes and from
+//! clients, and gives them to the node's polling thread.
 
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
@@ -12,6 +13,8 @@ use crate::directory::control_socket;
 use crate::os::local::{Client, Listener};
 use crate::os::lock::Mutex;
 use crate::os::stream::{Stream, Watch};
+use crate::transport::AdmittedClient;
+use crate::types::client::{ClientIdentity, ClientRole};
 use crate::types::error::{Code, Error};
 use crate::types::message::PeerIdentity;
 
@@ -22,24 +25,24 @@ const CONNECTIONS_MAX: usize = 4096;
 type Serve = Box<dyn Fn(Box<dyn Stream>, Admitted) + Send + Sync>;
 
 /// The origin of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// From a process on this host that may open the socket.
     Socket(Client),
     /// From another node, which is not the leader.
     Peer(PeerIdentity),
+    /// From a client, which is usually on another host.
+    Client(Arc<ClientIdentity>),
 }
 
 impl Origin {
-    pub(crate) fn peer(self) -> Option<PeerIdentity> {
+    /// `None` for another node, which has only the rights of a member.
+    pub(crate) fn role(&self) -> Option<ClientRole> {
         match self {
-            Origin::Socket(_) => None,
-            Origin::Peer(peer) => Some(peer),
+            Origin::Socket(_) => Some(ClientRole::Admin),
+            Origin::Peer(_) => None,
+            Origin::Client(client) => Some(client.role),
         }
-    }
-
-    pub(crate) fn is_peer(self) -> bool {
-        self.peer().is_some()
     }
 }
 
@@ -52,6 +55,7 @@ impl fmt::Display for Origin {
             }
             Origin::Socket(Client { process_id, .. }) => write!(f, "process {process_id}"),
             Origin::Peer(peer) => write!(f, "node {}", peer.node_id),
+            Origin::Client(client) => client.fmt(f),
         }
     }
 }
@@ -63,8 +67,8 @@ pub(crate) struct Admitted {
 }
 
 impl Admitted {
-    pub(crate) fn origin(&self) -> Origin {
-        self.origin
+    pub(crate) fn origin(&self) -> &Origin {
+        &self.origin
     }
 }
 
@@ -75,6 +79,8 @@ pub(crate) struct Control {
     /// Each connection holds a clone of one of these.
     local_connections: Arc<()>,
     peer_connections: Arc<()>,
+    /// What the requests and answers of all clients take.
+    client_bytes: Arc<AtomicUsize>,
     /// Why the socket cannot be opened or accept at present, and what makes it try again.
     shortage: Mutex<Option<(Error, Waker)>>,
 }
@@ -82,6 +88,10 @@ pub(crate) struct Control {
 impl Control {
     pub(crate) fn poller(&self) -> &Arc<Poller> {
         &self.poller
+    }
+
+    pub(crate) fn client_bytes(&self) -> Arc<AtomicUsize> {
+        self.client_bytes.clone()
     }
 
     pub(crate) fn serve_with(&self, serve: Serve) {
@@ -112,9 +122,18 @@ impl Control {
 
     /// Serves this connection, or closes it if there are too many.
     pub(super) fn admit(&self, stream: Box<dyn Stream>, origin: Origin) {
-        let count = if origin.is_peer() { &self.peer_connections } else { &self.local_connections };
+        let is_peer = matches!(origin, Origin::Peer(_));
+        let count = if is_peer { &self.peer_connections } else { &self.local_connections };
         if let (Some(serve), ..=CONNECTIONS_MAX) = (self.serve.get(), Arc::strong_count(count)) {
             serve(stream, Admitted { origin, _counted: count.clone() });
+        }
+    }
+
+    /// The transport has counted it.
+    pub(super) fn admit_client(&self, stream: Box<dyn Stream>, client: AdmittedClient) {
+        let (origin, _counted) = (Origin::Client(client.identity.into()), client.counted);
+        if let Some(serve) = self.serve.get() {
+            serve(stream, Admitted { origin, _counted });
         }
     }
 }

@@ -10,6 +10,7 @@ use super::calls::completions::Callback;
 use crate::diagnostics::metrics::Metric;
 use crate::os::lock::Mutex;
 use crate::types::change::Change;
+use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::problem::Problem;
@@ -17,7 +18,7 @@ use crate::types::storage::Storage;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(crate) type ControlHandler =
-    Arc<dyn Fn(Bytes, Callback<Bytes>) -> Result<Cancel> + Send + Sync>;
+    Arc<dyn Fn(Bytes, ClientRole, Callback<Bytes>) -> Result<Cancel> + Send + Sync>;
 /// Ends a call that has begun, unless it has completed.
 pub(crate) type Cancel = Box<dyn FnOnce() + Send>;
 type ChangeCheck = Arc<dyn Fn(&[Change]) -> Result<()> + Send + Sync>;

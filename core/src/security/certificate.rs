@@ -1,10 +1,12 @@
-//! The certificate that a node issues to itself with the cluster key.
+//! The certificates that are issued with the cluster key.
 //!
-//! It is a minimal X.509 certificate: an Ed25519 key, one URI name, and no expiry, so that it does
-//! not depend on clocks.
+//! Each is a minimal X.509 certificate: an Ed25519 key, and one URI name. It is no authority, and so
+//! can issue no other. That of a node never expires, so that it does not depend on clocks.
 
-use ring::signature::{Ed25519KeyPair, KeyPair};
+use ring::signature::Ed25519KeyPair;
 use rustls::pki_types::{CertificateDer, Der, TrustAnchor};
+
+use crate::diagnostics::printable::utc;
 
 const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
@@ -26,23 +28,28 @@ const ED25519: &[u8] = &[SEQUENCE, 5, OBJECT_ID, 3, 0x2b, 0x65, 0x70];
 const COMMON_NAME: &[u8] = &[OBJECT_ID, 3, 0x55, 0x04, 0x03];
 const SUBJECT_ALTERNATIVE_NAME: &[u8] = &[OBJECT_ID, 3, 0x55, 0x1d, 0x11];
 
-/// Issues a certificate for a public key, with `uri` as its only name.
-pub fn issue(authority: &Ed25519KeyPair, public_key: &[u8], uri: &str) -> CertificateDer<'static> {
+/// Issues a certificate for a public key, with `uri` as its only name, until a Unix time.
+pub fn issue(
+    authority: &Ed25519KeyPair,
+    public_key: &[u8],
+    uri: &str,
+    expires_seconds: u64,
+) -> CertificateDer<'static> {
     let names = value(SEQUENCE, &[&value(URI, &[uri.as_bytes()])]);
     // The name must be critical, since the certificate has no subject.
     let extension = value(
         SEQUENCE,
         &[SUBJECT_ALTERNATIVE_NAME, &[BOOLEAN, 1, 0xff], &value(OCTET_STRING, &[&names])],
     );
-    sign(authority, public_key, &extension)
+    sign(authority, public_key, &extension, expires_seconds)
 }
 
-/// The trust anchor for verifying certificates issued by `authority`.
-pub fn trust_anchor(authority: &Ed25519KeyPair) -> TrustAnchor<'static> {
+/// The trust anchor for verifying certificates issued by the authority with this public key.
+pub fn trust_anchor(authority: &[u8]) -> TrustAnchor<'static> {
     // Both are given without their outer tag and length.
     TrustAnchor {
         subject: Der::from(common_name()),
-        subject_public_key_info: Der::from(public_key_info(authority.public_key().as_ref())),
+        subject_public_key_info: Der::from(public_key_info(authority)),
         name_constraints: None,
     }
 }
@@ -51,10 +58,15 @@ fn sign(
     authority: &Ed25519KeyPair,
     public_key: &[u8],
     extension: &[u8],
+    expires_seconds: u64,
 ) -> CertificateDer<'static> {
+    let expiry = utc(expires_seconds).replace(['-', ' ', ':'], "");
     let validity = value(
         SEQUENCE,
-        &[&value(UTC_TIME, &[b"700101000000Z"]), &value(GENERALIZED_TIME, &[b"99991231235959Z"])],
+        &[
+            &value(UTC_TIME, &[b"700101000000Z"]),
+            &value(GENERALIZED_TIME, &[expiry.as_bytes(), b"Z"]),
+        ],
     );
     let content = value(
         SEQUENCE,

@@ -3,8 +3,6 @@
 //! Only generated keys are accepted. Unauthenticated peers see certificates signed by the
 //! authority, so they could mount an offline dictionary attack on a chosen password.
 
-use std::fmt::Write as _;
-
 use ring::{digest, hkdf, rand, signature};
 
 use crate::types::error::{Code, Error, Result};
@@ -71,17 +69,11 @@ impl ClusterKey {
         if digits.contains(is_separator) {
             return Err("each item of the list must be one key, without spaces or commas".into());
         }
-        let digits = digits.as_bytes();
         if digits.len() != 2 * (KEY_BYTES + CHECKSUM_BYTES) {
             let due = 2 * (KEY_BYTES + CHECKSUM_BYTES);
             return Err(format!("a key has {due} digits, this one has {}", digits.len()));
         }
-        let mut bytes = [0; KEY_BYTES + CHECKSUM_BYTES];
-        for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-            let digit = |at: usize| (pair[at] as char).to_digit(16);
-            let value = digit(0).zip(digit(1)).map(|(high, low)| (high << 4 | low) as u8);
-            *byte = value.ok_or("a key has only the digits 0 to 9 and a to f")?;
-        }
+        let bytes = from_hex(digits).ok_or("a key has only the digits 0 to 9 and a to f")?;
         let mut key = [0; KEY_BYTES];
         key.copy_from_slice(&bytes[..KEY_BYTES]);
         let key = ClusterKey(key);
@@ -92,11 +84,7 @@ impl ClusterKey {
     }
 
     fn text(&self) -> String {
-        let mut text = PREFIX.to_string();
-        for byte in self.0.iter().chain(&self.checksum()) {
-            let _ = write!(text, "{byte:02x}"); // Writing to a string cannot fail.
-        }
-        text
+        format!("{PREFIX}{}{}", to_hex(&self.0), to_hex(&self.checksum()))
     }
 
     fn checksum(&self) -> [u8; CHECKSUM_BYTES] {
@@ -119,6 +107,18 @@ impl ClusterKey {
             Error::rejected(Code::Internal, "no authority could be derived from the cluster key")
         })
     }
+}
+
+pub(super) fn to_hex(bytes: &[u8]) -> String {
+    Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).concat()
+}
+
+pub(super) fn from_hex(digits: &str) -> Option<Vec<u8>> {
+    let byte = |pair: &[u8]| {
+        let digit = |at: usize| char::from(*pair.get(at)?).to_digit(16);
+        Some((digit(0)? << 4 | digit(1)?) as u8)
+    };
+    digits.as_bytes().chunks(2).map(byte).collect()
 }
 
 fn is_separator(letter: char) -> bool {

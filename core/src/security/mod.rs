@@ -12,18 +12,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ring::rand::SystemRandom;
-use ring::signature::{Ed25519KeyPair, KeyPair};
 use rustls::client::Resumption;
 use rustls::crypto::{ring as provider, CryptoProvider};
 use rustls::pki_types::pem::{Error as PemError, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, TrustAnchor, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ServerConfig};
 use webpki::{EndEntityCert, KeyUsage};
 
 mod certificate;
+mod client_key;
 mod cluster_key;
 mod names;
 mod session;
@@ -33,16 +32,18 @@ mod verifier;
 #[cfg(test)]
 mod tests;
 
+pub use client_key::generate_client_key;
 pub use cluster_key::generate_cluster_key;
 pub(crate) use cluster_key::join_cluster_keys;
 pub use session::{Session, SessionError};
 pub use stream::TlsStream;
 
 use crate::os::lock::Mutex;
+use crate::types::client::ClientIdentity;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::NodeId;
-use cluster_key::ClusterKey;
-use names::NamePattern;
+use client_key::Issued;
+use names::{NamePattern, Subject};
 use verifier::{Refusal, Verifier};
 
 /// Maximum number of bytes read from a PEM file.
@@ -105,8 +106,9 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// The active credentials of a node. They can be replaced at run time.
+/// The active credentials of a node or a client. A node's can be replaced at run time.
 pub struct Security {
+    /// 0 for a client.
     node_id: NodeId,
     names: NamePattern,
     trust: Arc<Trust>,
@@ -154,15 +156,26 @@ impl Security {
         node_id: NodeId,
     ) -> Result<Security> {
         let names = NamePattern::new(name, cluster)?;
-        let current = Current::new(credentials, &names, node_id)?;
-        let current = Mutex::new(Arc::new(current));
+        Ok(Security::with(Current::of_node(credentials, &names, node_id)?, node_id))
+    }
+
+    /// The credentials of a client: see [`Endpoints::new`](crate::Endpoints::new).
+    ///
+    /// **Errors**: `InvalidArgument`, with the reason, if they are unusable.
+    pub fn of_client(client_key: &str) -> Result<Security> {
+        let (verifier, own) = client_key::read(client_key)?;
+        Ok(Security::with(Current::new(verifier, own, FOREVER_SECONDS)?, 0))
+    }
+
+    fn with(current: Current, node_id: NodeId) -> Security {
+        let (names, current) = (current.verifier.names.clone(), Mutex::new(Arc::new(current)));
         let trust = Arc::new(Trust { generation: AtomicU64::new(0), current });
-        Ok(Security { node_id, names, trust, warned_seconds: AtomicU64::new(0) })
+        Security { node_id, names, trust, warned_seconds: AtomicU64::new(0) }
     }
 
     /// Replaces the credentials for all new connections. On error, nothing changes.
     pub fn replace(&self, credentials: &Credentials) -> Result<()> {
-        let current = Current::new(credentials, &self.names, self.node_id)?;
+        let current = Current::of_node(credentials, &self.names, self.node_id)?;
         *self.trust.current.lock() = Arc::new(current);
         self.trust.generation.fetch_add(1, Ordering::Release);
         Ok(())
@@ -220,8 +233,19 @@ impl Security {
 
     /// The peer's node id, as authenticated when the session was established.
     pub fn peer(&self, session: &Session) -> Option<NodeId> {
+        let Subject::Node(node_id) = self.subject(session)? else { return None };
+        Some(node_id)
+    }
+
+    /// The same for a client.
+    pub fn client(&self, session: &Session) -> Option<ClientIdentity> {
+        let Subject::Client(client) = self.subject(session)? else { return None };
+        Some(client)
+    }
+
+    fn subject(&self, session: &Session) -> Option<Subject> {
         let certificate = EndEntityCert::try_from(session.peer_certificates().first()?).ok()?;
-        self.names.node_id(certificate.valid_uri_names().next()?)
+        self.names.subject(certificate.valid_uri_names().next()?)
     }
 
     /// The node named by a chain of DER certificates, if the chain is currently valid.
@@ -229,7 +253,7 @@ impl Security {
     pub fn node_named_in(&self, chain: &[Vec<u8>]) -> std::result::Result<NodeId, String> {
         let chain: Vec<_> = chain.iter().map(|der| CertificateDer::from(&der[..])).collect();
         let verifier = &self.current().verifier;
-        let verified = verifier.verify(&chain, UnixTime::now(), KeyUsage::client_auth());
+        let verified = verifier.verify_node(&chain, UnixTime::now(), KeyUsage::client_auth());
         verified.map_err(|refusal| refusal.0)
     }
 
@@ -256,8 +280,8 @@ impl fmt::Debug for Security {
 }
 
 impl Current {
-    fn new(credentials: &Credentials, names: &NamePattern, node_id: NodeId) -> Result<Current> {
-        let provider = Arc::new(crypto());
+    fn of_node(credentials: &Credentials, names: &NamePattern, node_id: NodeId) -> Result<Current> {
+        let provider = crypto();
         let (authorities, own) = match credentials {
             Credentials::ClusterKey(text) => {
                 from_cluster_key(text, &names.name_of(node_id), &provider)?
@@ -268,10 +292,14 @@ impl Current {
         };
         let algorithms = provider.signature_verification_algorithms;
         let has_cluster_key = matches!(credentials, Credentials::ClusterKey(_));
-        let verifier =
-            Arc::new(Verifier { has_cluster_key, authorities, names: names.clone(), algorithms });
+        let verifier = Verifier { has_cluster_key, authorities, names: names.clone(), algorithms };
         let expires_seconds = check_own(&verifier, &own.cert, node_id)?;
-        let chain = own.cert.clone();
+        Current::new(verifier, own, expires_seconds)
+    }
+
+    fn new(verifier: Verifier, own: CertifiedKey, expires_seconds: u64) -> Result<Current> {
+        let (provider, verifier, chain) =
+            (Arc::new(crypto()), Arc::new(verifier), own.cert.clone());
         let own = Arc::new(rustls::sign::SingleCertAndKey::from(own));
 
         let failed =
@@ -323,18 +351,7 @@ fn from_cluster_key(
     name: &str,
     provider: &CryptoProvider,
 ) -> Result<(Authorities, CertifiedKey)> {
-    let mut authorities = Vec::new();
-    for key in ClusterKey::parse_list(text)? {
-        authorities.push(key.authority()?);
-    }
-    let failed = |_| Error::rejected(Code::Io, "the system gives no random numbers for a key");
-    let private_key = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).map_err(failed)?;
-    let key_pair = Ed25519KeyPair::from_pkcs8(private_key.as_ref())
-        .map_err(|_| Error::rejected(Code::Internal, "a new key cannot be read"))?;
-    let issued = certificate::issue(&authorities[0], key_pair.public_key().as_ref(), name);
-    let private_key = PrivatePkcs8KeyDer::from(private_key.as_ref().to_vec()).into();
-    let own = certified(vec![issued], private_key, provider)?;
-    Ok((authorities.iter().map(certificate::trust_anchor).collect(), own))
+    Issued::new(text, name, FOREVER_SECONDS)?.load(provider)
 }
 
 fn from_files(
@@ -344,13 +361,7 @@ fn from_files(
     provider: &CryptoProvider,
 ) -> Result<(Authorities, CertifiedKey)> {
     let chain = certificates("certificate", certificate)?;
-    let mut anchors = Vec::new();
-    for authority in &certificates("authorities", authorities)? {
-        let anchor = webpki::anchor_from_trusted_cert(authority).map_err(|error| {
-            invalid("authorities", &format!("a certificate in it cannot be read: {error:?}"))
-        })?;
-        anchors.push(anchor.to_owned());
-    }
+    let anchors = trust_anchors("authorities", &certificates("authorities", authorities)?)?;
     let pem = pem("private_key", private_key)?;
     let private_key = PrivateKeyDer::from_pem_slice(&pem).map_err(|error| match error {
         _ if String::from_utf8_lossy(&pem).contains("ENCRYPTED") => {
@@ -362,6 +373,14 @@ fn from_files(
         error => not_pem("private_key", &pem, &error),
     })?;
     Ok((anchors, certified(chain, private_key, provider)?))
+}
+
+fn trust_anchors(option: &str, certificates: &[CertificateDer<'_>]) -> Result<Authorities> {
+    let anchor = |certificate| match webpki::anchor_from_trusted_cert(certificate) {
+        Ok(anchor) => Ok(anchor.to_owned()),
+        Err(why) => Err(invalid(option, &format!("a certificate in it cannot be read: {why:?}"))),
+    };
+    certificates.iter().map(anchor).collect()
 }
 
 fn certified(
@@ -385,7 +404,7 @@ fn check_own(verifier: &Verifier, chain: &[CertificateDer<'_>], node_id: NodeId)
         invalid("certificate", &format!("other nodes would refuse it: {why}"))
     };
     verifier.verify(chain, at(now), KeyUsage::client_auth()).map_err(refused)?;
-    let named = verifier.verify(chain, at(now), KeyUsage::server_auth()).map_err(refused)?;
+    let named = verifier.verify_node(chain, at(now), KeyUsage::server_auth()).map_err(refused)?;
     if named != node_id {
         let why = format!("it is the certificate of node {named}, but this is node {node_id}");
         return Err(invalid("certificate", &why));

@@ -1,5 +1,6 @@
-//! The URI that names a node in its certificate.
+//! The URI that names a node or a client in its certificate.
 
+use crate::types::client::ClientIdentity;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::NodeId;
 
@@ -7,6 +8,17 @@ use crate::types::ids::NodeId;
 pub const DEFAULT_PATTERN: &str = "libraft://{cluster}/node/{node_id}";
 const CLUSTER: &str = "{cluster}";
 const NODE_ID: &str = "{node_id}";
+const OWN_SCHEME: &str = "libraft://";
+const NODE: &str = "node/";
+const CLIENT: &str = "client/";
+const CLIENT_NAME_BYTES_MAX: usize = 64;
+
+/// Whom a certificate names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    Node(NodeId),
+    Client(ClientIdentity),
+}
 
 /// How certificates name the nodes of one cluster: a URI with a placeholder for the node id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +57,43 @@ impl NamePattern {
         let node_id = digits.parse().ok()?;
         (node_id != 0 && self.name_of(node_id) == name).then_some(node_id)
     }
+
+    pub fn subject(&self, name: &str) -> Option<Subject> {
+        self.node_id(name).map(Subject::Node).or_else(|| self.client(name).map(Subject::Client))
+    }
+
+    /// A client has `client/ROLE/NAME` where a node has its id, or by default `node/ID`.
+    pub fn name_of_client(&self, ClientIdentity { name, role }: &ClientIdentity) -> String {
+        format!("{}{CLIENT}{}/{name}{}", self.stem(), role.name(), self.after)
+    }
+
+    fn client(&self, name: &str) -> Option<ClientIdentity> {
+        let own = name.strip_prefix(self.stem())?.strip_prefix(CLIENT)?;
+        let (role, name) = own.strip_suffix(&*self.after)?.split_once('/')?;
+        let role = role.parse().ok().filter(|_| is_client_name(name))?;
+        Some(ClientIdentity { name: name.to_string(), role })
+    }
+
+    fn stem(&self) -> &str {
+        let is_own = self.before.starts_with(OWN_SCHEME);
+        self.before.strip_suffix(NODE).filter(|_| is_own).unwrap_or(&self.before)
+    }
+
+    /// The names of the cluster to which the client with this name belongs.
+    pub fn of_client(name: &str) -> Option<NamePattern> {
+        name.match_indices(CLIENT).find_map(|(at, _)| {
+            let (stem, own) = name.split_at(at);
+            let after = own.match_indices('/').nth(2).map_or("", |(at, _)| &own[at..]);
+            let node = if stem.starts_with(OWN_SCHEME) { NODE } else { "" };
+            let names = NamePattern { before: format!("{stem}{node}"), after: after.to_string() };
+            names.client(name).map(|_| names)
+        })
+    }
+}
+
+/// 1 to 64 of the characters that a URI need not encode.
+pub fn is_client_name(name: &str) -> bool {
+    (1..=CLIENT_NAME_BYTES_MAX).contains(&name.len()) && percent_encoded(name) == name
 }
 
 /// Percent-encodes all but the unreserved URI characters, so that cluster names never collide.
@@ -82,6 +131,24 @@ mod tests {
         ] {
             assert_eq!(names.node_id(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn a_client_finds_the_names_of_the_nodes_in_its_own() {
+        let web = ClientIdentity { name: "web".to_string(), role: crate::ClientRole::Write };
+        for (pattern, name) in [
+            ("", "libraft://client/client/write/web"),
+            ("spiffe://x.org/db/{node_id}/raft", "spiffe://x.org/db/client/write/web/raft"),
+        ] {
+            let names = NamePattern::new(pattern, "client").unwrap();
+            assert_eq!(names.name_of_client(&web), name);
+            assert_eq!(names.subject(name), Some(Subject::Client(web.clone())));
+            assert_eq!(NamePattern::of_client(name).as_ref(), Some(&names));
+            for other in [name.replace("write", "root"), name.replace("web", "a\nb")] {
+                assert_eq!(names.subject(&other), None, "{other}");
+            }
+        }
+        assert_eq!(NamePattern::of_client("libraft://orchard/node/7"), None);
     }
 
     #[test]

@@ -29,6 +29,24 @@ impl TlsStream {
         TlsStream { stream, session, trust: security.trust.clone(), accepted: Cell::default() }
     }
 
+    /// Makes the handshake on a connection that was dialed. Each step may take `timeout`.
+    pub fn dialed(
+        stream: Box<dyn Stream>,
+        security: &Security,
+        timeout: Duration,
+    ) -> io::Result<TlsStream> {
+        let mut secured = TlsStream::new(stream, security.dialed().map_err(failed)?, security);
+        while !secured.session.is_established() {
+            secured.flush(timeout)?;
+            if secured.receive(timeout)? == 0 {
+                let why = "it has ended the TLS handshake, as a node without a cluster key does";
+                return Err(failed(SessionError(why.to_string())));
+            }
+            secured.session.read(&mut &mut [0; 0][..]).map_err(failed)?;
+        }
+        Ok(secured)
+    }
+
     /// Fails if the peer's certificate is no longer valid.
     fn check_again(&self) -> io::Result<()> {
         let generation = self.trust.generation();

@@ -153,3 +153,52 @@ fn the_reason_for_refusing_a_certificate_does_not_repeat_its_bytes() {
     let why = own.node_named_in(&[certificate]).unwrap_err();
     assert_eq!(why, "its certificate is refused: UnsupportedSignatureAlgorithmContext");
 }
+
+#[test]
+fn a_client_is_known_by_its_role_and_is_no_node() {
+    use crate::ClientRole::Write;
+    let key = generate_cluster_key().unwrap();
+    let client = generate_client_key(&key, "orchard", "web", Write, Duration::from_secs(600));
+    let (client, node) =
+        (Security::of_client(&client.unwrap()).unwrap(), security(&key, "orchard", 1));
+    let [dialed, accepted] = connect(&client, &node).unwrap();
+    assert_eq!((client.peer(&dialed), node.peer(&accepted)), (Some(1), None));
+    assert_eq!(node.client(&accepted), Some(ClientIdentity { name: "web".into(), role: Write }));
+    assert!(refusal(&node, &client).contains("that of client web"));
+    assert!(refusal(&client, &client).contains("that of client web"));
+}
+
+#[test]
+fn a_client_of_ones_own_authority_has_the_role_in_its_name_and_issues_nothing() {
+    use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, SanType};
+    let params = |uri: &str| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, uri);
+        params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
+        params
+    };
+    let (mut own, key) = (params("spiffe://x.org"), KeyPair::generate().unwrap());
+    own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let (authorities, issuer) = (own.self_signed(&key).unwrap().pem(), Issuer::new(own, key));
+    let issue = |issuer: &Issuer<'_, KeyPair>, name: &str| {
+        let (params, key) =
+            (params(&format!("spiffe://x.org/db/{name}")), KeyPair::generate().unwrap());
+        let (certificate, private_key) =
+            (params.signed_by(&key, issuer).unwrap().pem(), key.serialize_pem());
+        (certificate, private_key, Issuer::new(params, key))
+    };
+    let (certificate, private_key, _) = issue(&issuer, "7");
+    let credentials =
+        Credentials::Certificate { certificate, private_key, authorities: authorities.clone() };
+    let node = Security::new(&credentials, "spiffe://x.org/db/{node_id}", "c", 7).unwrap();
+
+    let (reader, private_key, as_issuer) = issue(&issuer, "client/read/web");
+    let client = Security::of_client(&format!("{reader}{authorities}{private_key}")).unwrap();
+    let [_, accepted] = connect(&client, &node).unwrap();
+    assert_eq!(node.client(&accepted).map(|it| it.role), Some(crate::ClientRole::Read));
+
+    let (forged, private_key, _) = issue(&as_issuer, "client/admin/web");
+    let forger =
+        Security::of_client(&format!("{forged}{reader}{authorities}{private_key}")).unwrap();
+    assert!(refusal(&forger, &node).contains("certificate"));
+}

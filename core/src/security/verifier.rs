@@ -1,5 +1,5 @@
 //! Verifies the peer's certificate: the chain must be valid, and its only URI name must identify a
-//! node of this cluster.
+//! node of this cluster, or a client. Only a node may accept connections.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use rustls::{
 };
 use webpki::{EndEntityCert, KeyUsage};
 
-use super::names::NamePattern;
+use super::names::{NamePattern, Subject};
 use crate::diagnostics::printable::printable;
 use crate::types::ids::NodeId;
 
@@ -47,13 +47,26 @@ impl From<Refusal> for rustls::Error {
 }
 
 impl Verifier {
-    /// Returns the node that the certificate names. `chain` begins with the leaf certificate.
-    pub fn verify(
+    /// Like `verify`, for a certificate that must be a node's.
+    pub fn verify_node(
         &self,
         chain: &[CertificateDer<'_>],
         now: UnixTime,
         usage: KeyUsage,
     ) -> Result<NodeId, Refusal> {
+        match self.verify(chain, now, usage)? {
+            Subject::Node(node_id) => Ok(node_id),
+            Subject::Client(client) => Err(Refusal(format!("its certificate is that of {client}"))),
+        }
+    }
+
+    /// Returns whom the certificate names. `chain` begins with the leaf certificate.
+    pub fn verify(
+        &self,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+        usage: KeyUsage,
+    ) -> Result<Subject, Refusal> {
         let Some((own, intermediates)) = chain.split_first() else {
             return Err(Refusal("it has no certificate".to_string()));
         };
@@ -75,7 +88,7 @@ impl Verifier {
             let count = certificate.valid_uri_names().count();
             return Err(Refusal(format!("its certificate has {count} URI names instead of one")));
         };
-        self.names.node_id(name).ok_or_else(|| {
+        self.names.subject(name).ok_or_else(|| {
             let (name, own) = (sanitized(name), self.names.name_of(1));
             Refusal(format!(
                 "its certificate names {name}, which is not a node of this cluster: here, node 1 \
@@ -131,7 +144,7 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let chain = [std::slice::from_ref(certificate), intermediates].concat();
-        self.verify(&chain, now, KeyUsage::server_auth())?;
+        self.verify_node(&chain, now, KeyUsage::server_auth())?;
         Ok(ServerCertVerified::assertion())
     }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::client::{closed, while_open, Client, Extract, Site};
+use super::client::{closed, while_open, Client, Extract, Remote, Site};
 use super::command::unexpected_answer;
 use super::lock::{holder, Contender};
 use super::member::Member;
@@ -23,8 +23,8 @@ use crate::{
 /// A replicated key-value store: see [the module](super). All clones refer to the same store. When
 /// the last clone is dropped, with its leases, locks and watches, the store begins to close.
 ///
-/// **Threads**: every method may be called from any thread. Only `open` and `attach` block. Calls
-/// that are in flight together take effect in any order.
+/// **Threads**: every method may be called from any thread. Only `open`, `attach` and `connect`
+/// block. Calls that are in flight together take effect in any order.
 ///
 /// **Errors**: a call waits through elections, and retries where that is safe, until its
 /// [timeout](Pending::timeout), by default `proposal_timeout_ms`. Then it fails with `Timeout`, or
@@ -35,11 +35,14 @@ pub struct Store {
     owner: Arc<Owner>,
 }
 
+/// Makes the client of a forked child, which is told whether it is closing.
+type Reopen = Arc<dyn Fn(bool) -> Result<Arc<Client>> + Send + Sync>;
+
 /// Closes the client when the last handle is dropped.
 struct Owner {
     client: Arc<Client>,
     /// `None` for a store on the program's own node.
-    site: Option<Arc<Site>>,
+    reopen: Option<Reopen>,
     /// In a forked child, the client's threads are gone and its locks may be held. This one
     /// replaces it.
     forked: OnceLock<Box<Owner>>,
@@ -69,6 +72,28 @@ impl Store {
     /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`.
     pub fn attach(directory: impl Into<PathBuf>, group_id: GroupId) -> Result<Store> {
         Store::of_site(Site::attached(directory.into(), group_id)?)
+    }
+
+    /// Uses a store of other hosts, as a client: without a directory, and without a vote. Blocks
+    /// until a member has answered, for about 10 seconds at most.
+    ///
+    /// `addresses` are those of some members, whose nodes need `clients_max`. The client learns the
+    /// others, and goes to another one when its own dies, hangs or has no leader. Watches, leases
+    /// and locks continue there. See [`Endpoints::new`](crate::Endpoints::new) for `client_key`.
+    ///
+    /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`, `HandshakeRefused`;
+    /// `InvalidArgument` for the key, or `AddressInvalid`.
+    pub fn connect(
+        addresses: impl IntoIterator<Item = impl Into<String>>,
+        client_key: &str,
+        group_id: GroupId,
+    ) -> Result<Store> {
+        let addresses = Vec::from_iter(addresses.into_iter().map(Into::into));
+        let client_key = client_key.to_string();
+        // A forked child shares nothing, since a thread of its parent may have held a lock.
+        let remote = move || Remote::new(addresses.clone(), &client_key, group_id);
+        let client = remote()?.open()?;
+        Ok(Store::new(client, Some(Arc::new(move |is_closing| remote()?.reopen(is_closing)))))
     }
 
     /// Starts a store as a group of the program's own node, beside any other groups. Returns at
@@ -373,11 +398,11 @@ impl Store {
 impl Store {
     fn of_site(site: Site) -> Result<Store> {
         let site = Arc::new(site);
-        Ok(Store::new(site.open()?, Some(site)))
+        Ok(Store::new(site.open()?, Some(Arc::new(move |is_closing| site.reopen(is_closing)))))
     }
 
-    fn new(client: Arc<Client>, site: Option<Arc<Site>>) -> Store {
-        let owner = Owner { client, site, forked: OnceLock::new() };
+    fn new(client: Arc<Client>, reopen: Option<Reopen>) -> Store {
+        let owner = Owner { client, reopen, forked: OnceLock::new() };
         Store { owner: Arc::new(owner) }
     }
 
@@ -469,12 +494,13 @@ impl fmt::Debug for Store {
 impl Owner {
     /// The client of this process. If there can be none, calls fail with `Forked`.
     fn client(&self, is_closing: bool) -> &Arc<Client> {
-        let Some(site) = self.site.as_ref().filter(|_| self.client.scheduler.is_forked()) else {
+        let Some(reopen) = self.reopen.as_ref().filter(|_| self.client.scheduler.is_forked())
+        else {
             return &self.client;
         };
         if self.forked.get().is_none() {
-            if let Ok(client) = site.reopen(is_closing || self.client.closing.is_set()) {
-                let owner = Owner { client, site: Some(site.clone()), forked: OnceLock::new() };
+            if let Ok(client) = reopen(is_closing || self.client.closing.is_set()) {
+                let owner = Owner { client, reopen: Some(reopen.clone()), forked: OnceLock::new() };
                 // If another thread was faster, this one closes.
                 let _ = self.forked.set(Box::new(owner));
             }

@@ -1,12 +1,12 @@
 //! What a client asks of a member. Within a process these are passed as they are; between processes
-//! they are encoded, and travel over the control socket.
+//! they are encoded, and travel over a control connection.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cursor, KeyRange, LeaseId, LeaseInfo, Page, Part, Query, StoreStatus};
-use crate::{Bytes, GroupId, Health, NodeId};
+use super::{Command, Cursor, KeyRange, LeaseId, LeaseInfo, Page, Part, Query, StoreStatus};
+use crate::{Bytes, ClientRole, GroupId, Health, NodeId, Result};
 
 /// The name of a store's control handler. Its number rises when a request changes its meaning.
 pub(super) fn handler_name(group_id: GroupId) -> String {
@@ -33,6 +33,7 @@ pub(super) enum Request {
     Leases,
     Health,
     Metrics,
+    Members,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +72,15 @@ pub(super) enum Answer {
     Leases(Vec<LeaseId>),
     Health(Health),
     Metrics(String),
+    Members(Members),
+}
+
+/// What a client of another host needs in order to choose a member.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Members {
+    pub addresses: Vec<String>,
+    /// Whether the member that answers has a leader and its state.
+    pub is_ready: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -82,6 +92,25 @@ pub(super) struct Identity {
 }
 
 impl Request {
+    /// **Errors**: `PermissionDenied` unless a client with this role may ask for it.
+    pub fn check_role(&self, role: ClientRole) -> Result<()> {
+        use Command::{Grant, Renew, Revoke, Txn};
+        use Request::{Changes, Health, Lease, Leases, Members, Metrics, Range, Status};
+        role.check(match self {
+            _ if role == ClientRole::Admin => role,
+            Range(_) | Changes { .. } | Status(_) | Lease(_) | Leases => ClientRole::Read,
+            Health | Metrics | Members => ClientRole::Read,
+            Request::Write { command, .. } => match Command::decode(command)? {
+                Txn { txn, .. } if txn.is_read_only() && txn.idempotency_key.is_none() => {
+                    ClientRole::Read
+                }
+                Txn { .. } | Grant { .. } | Renew(_) | Revoke(_) => ClientRole::Write,
+                _ => ClientRole::Admin,
+            },
+            _ => ClientRole::Admin,
+        })
+    }
+
     /// Whether it may have an effect.
     pub fn is_write(&self) -> bool {
         matches!(self, Request::Write { .. })

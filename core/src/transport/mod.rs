@@ -47,6 +47,7 @@ use crate::wire::handshake::PLANS_MAX;
 use crate::wire::PeerInfo;
 
 mod accept;
+mod clients;
 mod connection;
 mod connector;
 mod dial_back;
@@ -72,6 +73,7 @@ mod verdict;
 mod tests;
 
 pub use crate::wire::Intent;
+pub use clients::AdmittedClient;
 pub use connector::{CallId, ConnectorCall, DialRequest, Dialed, CONNECTOR_CALLS_MAX};
 pub use options::TransportOptions;
 pub(crate) use rollback::RollbackDetector;
@@ -131,6 +133,11 @@ pub enum Inbound {
     /// A listed peer forwards a `raftctl` request. The stream behaves like a snapshot stream.
     Control {
         peer: PeerIdentity,
+        stream: Box<dyn Stream>,
+    },
+    /// The same for a client.
+    Client {
+        client: AdmittedClient,
         stream: Box<dyn Stream>,
     },
     /// A dial needs a socket from the program's connector. Each call must be answered with
@@ -203,6 +210,8 @@ pub struct Transport {
     /// A separate limit for lines that unknown hosts can trigger, so that they cannot suppress
     /// lines about members.
     refusal_log_limit: LogLimit,
+    /// Each connected client holds a clone.
+    clients: std::sync::Arc<()>,
     status: TransportStatus,
     /// Why connections were refused.
     #[cfg(test)]
@@ -245,6 +254,7 @@ impl Transport {
             next_timers_ms: 0,
             log_limit: LogLimit::default(),
             refusal_log_limit: LogLimit::default(),
+            clients: Default::default(),
             status: TransportStatus::default(),
             #[cfg(test)]
             refusals: Vec::new(),

@@ -28,6 +28,8 @@ pub struct TransportOptions {
     pub security: Option<Arc<Security>>,
     /// Allows listening on a non-loopback address without `security`.
     pub insecure_transport: bool,
+    /// How many clients may be connected.
+    pub clients_max: usize,
     /// Whether the program's connector opens the connections: see [`super::Inbound::Connect`].
     pub has_connector: bool,
     /// The longest frame body that this node accepts. An entry must fit into it, with a few bytes
@@ -59,6 +61,7 @@ impl TransportOptions {
             advertised_address: String::new(),
             security: None,
             insecure_transport: false,
+            clients_max: 0,
             has_connector: false,
             frame_bytes_max: 16 << 20,
             queue_bytes_max: 64 << 20,

@@ -1,13 +1,14 @@
 //! Reading from connections: rounds of bounded size, frames, and both sides of the handshake.
 
 use std::io;
+use std::net::SocketAddr;
 
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
 use super::peer::{Advertised, Loss, Peer};
 use super::rival::ConnectedOpening;
 use super::rollback::proves_rollback;
-use super::{recovered, Inbound, Intent, Refuser, Transport};
+use super::{recovered, AdmittedClient, Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{Mark, Opening, Receipt};
 use crate::os::stream::Stream;
@@ -40,6 +41,7 @@ enum Next {
     DialAgain,
     /// The connection leaves the event loop, for a thread that blocks on it.
     HandOver(PeerIdentity, Intent),
+    HandOverClient(AdmittedClient),
 }
 
 impl Transport {
@@ -62,6 +64,11 @@ impl Transport {
             Next::GoOn => {}
             Next::Close(why) => self.close(slot, why, inbound),
             Next::HandOver(peer, intent) => self.hand_over(slot, peer, intent, inbound),
+            Next::HandOverClient(client) => {
+                if let Some((_, _, Ok(stream))) = self.take_stream(slot) {
+                    inbound.push(Inbound::Client { client, stream });
+                }
+            }
             Next::DialAgain if self.redial(slot) => {}
             Next::DialAgain => self.close(slot, "the peer cannot be dialed again".into(), inbound),
         }
@@ -214,6 +221,9 @@ impl Transport {
                 }
                 kind => Err(format!("an unexpected {kind:?} frame").into()),
             },
+            Phase::AwaitingHello if frame.kind == FrameKind::ClientHello => {
+                Ok(self.client_hello(connection, u32::from_le_bytes(frame.fixed_body()?)))
+            }
             Phase::AwaitingHello => {
                 let hello = Hello::decode(frame)?;
                 Ok(self.hello(slot, connection, &hello))
@@ -304,6 +314,20 @@ impl Transport {
         self.status.bytes_out += connection.write().unwrap_or(0) as u64;
     }
 
+    fn client_hello(&mut self, connection: &mut Connection, protocol: u32) -> Next {
+        match self.admit_client(connection, protocol) {
+            Ok((welcome, client)) => {
+                self.send_frame(connection, welcome.encode());
+                hand_over_if_quiet(connection, Next::HandOverClient(client))
+            }
+            Err(refuse) => {
+                self.refused(connection.remote, &refuse.sentence);
+                self.send_frame(connection, refuse.encode());
+                Next::Close("refused".into())
+            }
+        }
+    }
+
     /// Answers the hello of a node that dialed us.
     fn hello(&mut self, slot: usize, connection: &mut Connection, hello: &Hello) -> Next {
         let identity = hello.peer_info.identity;
@@ -349,13 +373,7 @@ impl Transport {
         match hello.intent {
             Intent::Identity => Next::Close("the question is answered".into()),
             Intent::Snapshot | Intent::Control => {
-                // The peer must not send anything before it has read our answer, and the answer
-                // always fits into the buffer of a new socket.
-                let has_unread = connection.session.as_ref().is_some_and(|s| s.has_unread());
-                if connection.reader.is_empty() && !has_unread && connection.has_sent_all() {
-                    return Next::HandOver(identity, hello.intent);
-                }
-                Next::Close("a peer that did not wait for the answer".into())
+                hand_over_if_quiet(connection, Next::HandOver(identity, hello.intent))
             }
             Intent::Messages => {
                 connection.phase = Phase::Receiving { peer: identity };
@@ -619,13 +637,7 @@ impl Transport {
         intent: Intent,
         inbound: &mut Vec<Inbound>,
     ) {
-        let Some(connection) = self.remove(slot) else { return };
-        let Connection { socket, session, remote, phase, .. } = *connection;
-        let secure = |stream| match session.zip(self.options.security.as_ref()) {
-            Some((session, security)) => Box::new(TlsStream::new(stream, *session, security)),
-            None => stream,
-        };
-        let stream: io::Result<Box<dyn Stream>> = socket.into_stream().map(secure);
+        let Some((phase, remote, stream)) = self.take_stream(slot) else { return };
         match (phase, stream) {
             (Phase::AwaitingAnswer { dial, .. }, Ok(stream)) => {
                 self.finish_request(dial, (stream, peer));
@@ -639,5 +651,27 @@ impl Transport {
             (_, Ok(stream)) => inbound.push(Inbound::Snapshot { peer, stream }),
             (_, Err(error)) => self.refused(remote, &error.to_string()),
         }
+    }
+
+    fn take_stream(
+        &mut self,
+        slot: usize,
+    ) -> Option<(Phase, SocketAddr, io::Result<Box<dyn Stream>>)> {
+        let Connection { socket, session, remote, phase, .. } = *self.remove(slot)?;
+        let secure = |stream| match session.zip(self.options.security.as_ref()) {
+            Some((session, security)) => Box::new(TlsStream::new(stream, *session, security)),
+            None => stream,
+        };
+        Some((phase, remote, socket.into_stream().map(secure)))
+    }
+}
+
+/// The peer must not send anything before it has read our answer, and the answer always fits into
+/// the buffer of a new socket.
+fn hand_over_if_quiet(connection: &Connection, hand_over: Next) -> Next {
+    let has_unread = connection.session.as_ref().is_some_and(|session| session.has_unread());
+    match connection.reader.is_empty() && !has_unread && connection.has_sent_all() {
+        true => hand_over,
+        false => Next::Close("a peer that did not wait for the answer".into()),
     }
 }

@@ -5,6 +5,7 @@ pub mod chain;
 pub mod change;
 pub mod charter;
 pub mod checkpoint_store;
+pub mod client;
 pub mod connector;
 pub mod error;
 pub mod event;

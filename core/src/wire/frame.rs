@@ -56,6 +56,8 @@ pub enum FrameKind {
     Redial = 11,
     /// The accepting end asks for a new hello, because the position in the last one may be old.
     RepeatHello = 12,
+    /// The first frame of a client. The body is its version of the protocol, in 4 bytes.
+    ClientHello = 13,
 }
 
 /// The first bytes of a TLS alert (RFC 8446, section 5.1). A node that uses TLS responds to a
@@ -65,7 +67,7 @@ const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 impl FrameKind {
     fn from_byte(byte: u8) -> Option<FrameKind> {
         use FrameKind::*;
-        const KINDS: [FrameKind; 12] = [
+        const KINDS: [FrameKind; 13] = [
             Hello,
             Welcome,
             Refuse,
@@ -78,6 +80,7 @@ impl FrameKind {
             DialBack,
             Redial,
             RepeatHello,
+            ClientHello,
         ];
         KINDS.into_iter().find(|kind| *kind as u8 == byte)
     }

@@ -40,6 +40,9 @@ use crate::boundary::{self, Input, Out};
 ///   all groups together. A quarter is for this node's pending proposals, and a thirty-second for
 ///   caches. A group may hold half of what the others leave, within its own limits, so a busy one
 ///   does not starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+/// - `clients_max`: How many clients of other hosts may be connected to this node's port. Each
+///   takes a file descriptor. With 0, the node serves none. Without `cluster_key` or `certificate`,
+///   every client is an admin. By default 0; from 0 to 65,536.
 pub type libraft_node_tuning = *const c_char;
 
 /// The options of a group that are set by name: see TUNING.
@@ -1146,6 +1149,43 @@ pub unsafe extern "C" fn libraft_generate_cluster_key(
         boundary::run(error, || {
             let text = Out::required(text, "text")?;
             let result = libraft_shared::calls::generate_cluster_key()?;
+            text.set(Arena::give(|arena| arena.text(&result)));
+            Ok(())
+        })
+    }
+}
+
+/// Derives the key of a client from the cluster key. The result is a secret, but gives only its
+/// role, only for a time, and can issue no other key.
+///
+/// `role` is `read`, `write` or `admin`. `name` appears in the logs of the nodes: 1 to 64
+/// letters, digits and `-._~`. Free `*text` with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_generate_client_key(
+    cluster_key: *const c_char,
+    cluster: *const c_char,
+    name: *const c_char,
+    role: *const c_char,
+    valid_for_ms: u64,
+    text: *mut *const c_char,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let cluster_key = boundary::text(cluster_key, "cluster_key")?;
+            let cluster = boundary::text(cluster, "cluster")?;
+            let name = boundary::text(name, "name")?;
+            let role = boundary::text(role, "role")?;
+            let valid_for = boundary::duration(valid_for_ms);
+            let text = Out::required(text, "text")?;
+            let result = libraft_shared::calls::generate_client_key(
+                cluster_key,
+                cluster,
+                name,
+                role,
+                valid_for,
+            )?;
             text.set(Arena::give(|arena| arena.text(&result)));
             Ok(())
         })

@@ -71,6 +71,37 @@ pub unsafe extern "C" fn libraft_store_attach(
     }
 }
 
+/// Uses a store of other hosts, as a client: without a directory, and without a vote. `addresses`
+/// are those of some members, separated by commas; their nodes need the option "clients_max". The
+/// client learns the others, and goes to another one when its own dies, hangs or has no leader.
+/// Watches, leases and locks continue there. `client_key` is from `raftctl client-key`, or the path
+/// of a file that has it; NULL for nodes whose connections are plain.
+///
+/// Blocks until a member has answered. Fails with LIBRAFT_ERR_UNREACHABLE,
+/// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_store_connect(
+    addresses: *const c_char,
+    client_key: *const c_char,
+    group_id: u64,
+    store: *mut *mut libraft_store,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let out = Out::required(store, "store")?;
+            let addresses = boundary::text(addresses, "addresses")?;
+            let key = (!client_key.is_null()).then(|| boundary::text(client_key, "client_key"));
+            let key = key.transpose()?.unwrap_or_default();
+            callback::refuse_to_block("libraft_store_connect")?;
+            let store = Store::connect(addresses.split_terminator(','), &key, group_id.max(1))?;
+            out.set(registry::insert(Runtime::create().adopt(store)?, true)?);
+            Ok(())
+        })
+    }
+}
+
 /// Starts a store as a group of the program's own node, beside any other groups. Returns at once.
 /// Other processes can attach to it.
 #[no_mangle]

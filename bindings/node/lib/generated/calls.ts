@@ -50,6 +50,23 @@ export function generateClusterKey(): string {
 }
 
 /**
+ * Derives the key of a client from the cluster key. The result is a secret, but gives only its
+ * role, only for a time, and can issue no other key.
+ *
+ * `role` is `read`, `write` or `admin`. `name` appears in the logs of the nodes: 1 to 64 letters,
+ * digits and `-._~`.
+ */
+export function generateClientKey(
+  clusterKey: string,
+  cluster: string,
+  name: string,
+  role: string,
+  validForMs: number,
+): string {
+  return call('generate_client_key', [clusterKey, cluster, name, role, validForMs]);
+}
+
+/**
  * Finds the newest backup of a group, if there is one. Those of a group that a catalog has deleted
  * do not count. Fails with `CORRUPTED`, or as the archive does. By default the call has no timeout.
  */

@@ -6,6 +6,7 @@ export {
   Operation,
   Catalog,
   generateClusterKey,
+  generateClientKey,
   findBackup,
   listBackups,
   removeBackups,

@@ -139,6 +139,12 @@ export interface NodeOptions {
    * quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
    */
   memoryBytesMax?: number | undefined;
+  /**
+   * How many clients of other hosts may be connected to this node's port. Each takes a file
+   * descriptor. With 0, the node serves none. Without `clusterKey` or `certificate`, every client
+   * is an admin. By default 0; from 0 to 65,536.
+   */
+  clientsMax?: number | undefined;
 }
 
 /**

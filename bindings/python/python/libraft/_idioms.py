@@ -9,7 +9,7 @@ import os
 import socket
 import time
 import weakref
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from libraft import _callbacks, _libraft
@@ -174,6 +174,31 @@ class _AnyStore(Handle):
         Code.UNREACHABLE, Code.GROUP_NOT_FOUND or Code.PERMISSION_DENIED.
         """
         return cls._opened(run("Runtime.attach_store", timeout, RUNTIME, directory, group_id))
+
+    @classmethod
+    def connect(
+        cls,
+        addresses: Sequence[str],
+        client_key: str | None = None,
+        group_id: int = 1,
+        *,
+        timeout: float | None = None,
+    ) -> Self:
+        """Uses a store of other hosts, as a client: without a directory, and without a vote.
+
+        Blocks until a member has answered. The client learns the other members, and goes to another
+        one when its own dies, hangs or has no leader. Watches, leases and locks continue there.
+        Fails with Code.UNREACHABLE, Code.GROUP_NOT_FOUND, Code.PERMISSION_DENIED or
+        Code.HANDSHAKE_REFUSED.
+
+        Args:
+            addresses: Those of some members, whose nodes need the option `clients_max`.
+            client_key: From `raftctl client-key`, or the path of a file that has it. None for
+                nodes whose connections are plain.
+            group_id: The id of the store's group.
+        """
+        arguments = addresses, client_key, group_id
+        return cls._opened(run("Runtime.connect_store", timeout, RUNTIME, *arguments))
 
     @classmethod
     def _opened(cls, handle: Handle) -> Self:

@@ -54,6 +54,7 @@ class Node(idioms.NodeIdioms):
         snapshot_transfers_max: int = 8,
         connector: Callable[[int, str], socket.socket] | None = None,
         memory_bytes_max: int = 2147483648,
+        clients_max: int = 0,
         timeout: float | None = DEFAULT,
     ) -> Node:
         """Opens a node: opens its data directory, recovers the log, and listens for connections.
@@ -142,6 +143,9 @@ class Node(idioms.NodeIdioms):
                 thirty-second for caches. A group may hold half of what the others leave, within its
                 own limits, so a busy one does not starve a quiet one. By default 2 GiB; from 1 MiB
                 to 1,024 TiB.
+            clients_max: How many clients of other hosts may be connected to this node's port. Each
+                takes a file descriptor. With 0, the node serves none. Without `cluster_key` or
+                `certificate`, every client is an admin. By default 0; from 0 to 65,536.
         """
         options = {
             "cluster": cluster,
@@ -171,6 +175,7 @@ class Node(idioms.NodeIdioms):
             "snapshot_transfers_max": snapshot_transfers_max,
             "connector": connector,
             "memory_bytes_max": memory_bytes_max,
+            "clients_max": clients_max,
         }
         return run("Runtime.open_node", timeout, RUNTIME, options)
 
@@ -2244,6 +2249,22 @@ def version() -> str:
 def generate_cluster_key() -> str:
     """Generates a secret for the option `cluster_key`. Give all nodes the same one."""
     return call("generate_cluster_key")
+
+
+def generate_client_key(
+    cluster_key: str,
+    cluster: str,
+    name: str,
+    role: str,
+    valid_for: float,
+) -> str:
+    """Derives the key of a client from the cluster key. The result is a secret, but gives only
+    its role, only for a time, and can issue no other key.
+
+    `role` is `read`, `write` or `admin`. `name` appears in the logs of the nodes: 1 to 64
+    letters, digits and `-._~`.
+    """
+    return call("generate_client_key", cluster_key, cluster, name, role, valid_for)
 
 
 def find_backup(

@@ -1,6 +1,7 @@
 //! Opens nodes and stores, and closes them when the program ends.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use libraft::{GroupId, GroupOptions, NodeOptions, Pending, Result};
 
@@ -19,6 +20,21 @@ pub fn version() -> String {
 /// Generates a secret for the option `cluster_key`. Give all nodes the same one.
 pub fn generate_cluster_key() -> Result<String> {
     libraft::generate_cluster_key()
+}
+
+/// Derives the key of a client from the cluster key. The result is a secret, but gives only its
+/// role, only for a time, and can issue no other key.
+///
+/// `role` is `read`, `write` or `admin`. `name` appears in the logs of the nodes: 1 to 64 letters,
+/// digits and `-._~`.
+pub fn generate_client_key(
+    cluster_key: String,
+    cluster: String,
+    name: String,
+    role: String,
+    valid_for: Duration,
+) -> Result<String> {
+    libraft::generate_client_key(&cluster_key, &cluster, &name, role.parse()?, valid_for)
 }
 
 /// An interpreter, a JavaScript environment or a class loader: what must not end while its nodes
@@ -71,6 +87,19 @@ impl Runtime {
         let attach = move || self.adopt(libraft::Store::attach(directory, group_id.unwrap_or(1))?);
         on_thread("no process has answered in the directory", attach).without_effect()
     }
+
+    /// Uses a store of other hosts, as a client. `group_id` is 1 by default.
+    #[doc(hidden)]
+    pub fn connect_store(
+        self,
+        addresses: Vec<String>,
+        client_key: Option<String>,
+        group_id: Option<GroupId>,
+    ) -> Pending<'static, Store> {
+        let (key, group_id) = (client_key.unwrap_or_default(), group_id.unwrap_or(1));
+        let connect = move || self.adopt(libraft::Store::connect(addresses, &key, group_id)?);
+        on_thread("no member has answered", connect).without_effect()
+    }
 }
 
 #[doc(hidden)]
@@ -91,7 +120,7 @@ impl Runtime {
         Ok(Node::new(node.clone(), Open::register(self.number, Resource::Node(node))?))
     }
 
-    /// Takes a store that was opened or attached.
+    /// Takes a store that was opened, attached or connected.
     pub fn adopt(self, store: libraft::Store) -> Result<Store> {
         Ok(Store::new(store.clone(), Open::register(self.number, Resource::Store(store))?))
     }

@@ -10,6 +10,14 @@ pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {
     match name {
         "version" => Ok(Value::Text(version())),
         "generate_cluster_key" => Ok(Value::Text(generate_cluster_key()?)),
+        "generate_client_key" => {
+            let cluster_key = given.next("cluster_key")?;
+            let cluster = given.next("cluster")?;
+            let name = given.next("name")?;
+            let role = given.next("role")?;
+            let valid_for = given.next("valid_for")?;
+            Ok(Value::Text(generate_client_key(cluster_key, cluster, name, role, valid_for)?))
+        }
         "Runtime.create" => Ok(Value::from(Runtime::create())),
         "Node.start_store" => {
             let this: Node = given.next("this")?;
@@ -331,6 +339,13 @@ pub fn submit(name: &str, mut given: Arguments, call: Submission) -> Result<Canc
             let directory = given.next("directory")?;
             let group_id = given.next("group_id")?;
             call.start(this.attach_store(directory, group_id), Value::from)
+        }
+        "Runtime.connect_store" => {
+            let this: Runtime = given.next("this")?;
+            let addresses = given.next("addresses")?;
+            let client_key = given.next("client_key")?;
+            let group_id = given.next("group_id")?;
+            call.start(this.connect_store(addresses, client_key, group_id), Value::from)
         }
         "Node.drain" => {
             let this: Node = given.next("this")?;

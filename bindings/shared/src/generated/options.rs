@@ -31,6 +31,7 @@ impl Options for libraft::NodeOptions {
         "snapshot_transfers_max",
         "connector",
         "memory_bytes_max",
+        "clients_max",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -66,6 +67,7 @@ impl Options for libraft::NodeOptions {
             "snapshot_transfers_max" => self.snapshot_transfers_max = option.read()?,
             "connector" => self.connector = option.read()?,
             "memory_bytes_max" => self.memory_bytes_max = option.read()?,
+            "clients_max" => self.clients_max = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

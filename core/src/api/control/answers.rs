@@ -1,6 +1,6 @@
-//! What a node does for each request. A process of its host may ask for anything; another node only
-//! for a command to a group that it is a member of, and that this node leads, or for a
-//! [`NodeCommand`].
+//! What a node does for each request. A process of its host may ask for anything, and a client for
+//! what its role allows. Another node may only ask for a command to a group that it is a member of,
+//! and that this node leads, or for a [`NodeCommand`].
 
 use std::fmt::Debug;
 use std::sync::atomic::Ordering;
@@ -43,19 +43,20 @@ const SHOWN_BYTES_MAX: usize = 512;
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(super) fn begin(
     node: &Arc<NodeHandle>,
-    origin: Origin,
+    origin: &Origin,
     request: Request,
     callback: Callback<Answer>,
 ) -> Result<Cancel> {
-    match request {
+    origin.role().map_or(Ok(()), |role| role.check(request.role()))?;
+    match (request, origin.role()) {
         // These are frequent, so they get no task besides the handler's own.
-        Request::Call { handler, request } if !origin.is_peer() => {
+        (Request::Call { handler, request }, Some(role)) => {
             let removed = |error: Error| Error::rejected(Code::Stopped, error.message);
             let handler = node.handlers().control(&handler).map_err(removed)?;
             let deliver = move |answer: Result<_>| (callback.deliver)(answer.map(Answer::Bytes));
-            handler(request, Callback::quick(deliver))
+            handler(request, role, Callback::quick(deliver))
         }
-        request => task(node.clone(), origin, request).start_with_cancel(callback),
+        (request, _) => task(node.clone(), origin.clone(), request).start_with_cancel(callback),
     }
 }
 
@@ -88,7 +89,7 @@ impl Context {
         match request {
             Request::Ping => Ok(Answer::Done {}),
             Request::ToLeader(group_id, command) => match self.origin {
-                Origin::Socket(_) => self.ask_leader(group_id, command).await,
+                Origin::Socket(_) | Origin::Client(_) => self.ask_leader(group_id, command).await,
                 Origin::Peer(peer) => self.serve_member(peer, group_id, command).await,
             },
             Request::ToNode { node_id, command, .. } if node_id == node.identity().node_id => {
@@ -97,7 +98,7 @@ impl Context {
                     NodeCommand::Backup(group_id) => self.back_up(group_id, None).await,
                 }
             }
-            _ if self.origin.is_peer() => {
+            _ if self.origin.role().is_none() => {
                 Err(Error::rejected(Code::PermissionDenied, "another node may not ask for this"))
             }
             Request::FindHandler(name) => node.handlers().control(&name).map(drop).map(done),
@@ -130,6 +131,12 @@ impl Context {
             Request::Drain(timeout) => drain(node.clone(), timeout).await.map(done),
             Request::Undrain => node.command(Command::Drain { is_drained: false }).map(done),
             Request::Snapshot(group_id) => self.group(group_id)?.take_snapshot().await.map(entry),
+            Request::Backup { directory: Some(_), .. }
+                if !matches!(self.origin, Origin::Socket(_)) =>
+            {
+                let message = "a client may name no directory: the backup goes to `backup_to`";
+                Err(Error::rejected(Code::PermissionDenied, message))
+            }
             Request::Backup { group_id, directory } => self.back_up(group_id, directory).await,
             Request::ToNode { node_id, ref address, .. } => {
                 forward_to_node(node, (node_id, address), &request).await
@@ -241,7 +248,7 @@ impl Context {
         group_id: GroupId,
         command: GroupCommand,
     ) -> Result<Answer> {
-        let (node_id, asked_by) = (self.node.identity().node_id, self.origin);
+        let (node_id, asked_by) = (self.node.identity().node_id, &self.origin);
         // Any other node may have been restarted or emptied a moment ago, and would report its own
         // ignorance as the state of the group.
         let is_led = |group: &Group| group.status().is_ok_and(|status| leads(&self.node, &status));
@@ -273,7 +280,7 @@ impl Context {
     }
 
     fn log_change(&self, group: GroupId, change: &dyn Debug) {
-        let (asked_by, request) = (self.origin, shown(change));
+        let (asked_by, request) = (&self.origin, shown(change));
         tracing::info!(group, %asked_by, request, "raftctl asks for a change");
     }
 

@@ -60,8 +60,12 @@ impl Outbox {
         }
     }
 
+    pub fn bytes(&self) -> usize {
+        self.unsent.lock().bytes
+    }
+
     pub fn is_full(&self) -> bool {
-        self.unsent.lock().bytes >= UNSENT_BYTES_MAX
+        self.bytes() >= UNSENT_BYTES_MAX
     }
 
     /// Discards what is unsent, and ends the link.
@@ -123,6 +127,11 @@ impl Link {
 
     pub fn outbox(&self) -> &Arc<Outbox> {
         &self.outbox
+    }
+
+    /// Of the messages that have arrived in part.
+    pub fn unfinished_bytes(&self) -> usize {
+        self.unfinished_bytes
     }
 
     pub fn send(&mut self) -> io::Result<()> {

@@ -15,6 +15,7 @@ use crate::diagnostics::overview::GroupCounts;
 use crate::runtime::PastEvent;
 use crate::types::change::Change;
 use crate::types::charter::Generation;
+use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Index, NodeId, Term};
 use crate::types::status::{GroupStatus, Health, Member, NodeStatus};
@@ -54,7 +55,8 @@ pub enum Request {
     Undrain,
     /// `Entry`: the last one in the snapshot.
     Snapshot(GroupId),
-    /// `Backup`. The directory is on the node's host. Without one, it goes to `backup_to`.
+    /// `Backup`. Only a process of the node's host may name a directory. Without one, it goes to
+    /// `backup_to`.
     Backup {
         group_id: GroupId,
         directory: Option<String>,
@@ -88,6 +90,20 @@ pub enum Request {
         group_id: Option<GroupId>,
         call: ArchiveCall,
     },
+}
+
+impl Request {
+    /// The lowest role that may ask for it. A handler decides on its own requests.
+    pub(super) fn role(&self) -> ClientRole {
+        use Request::{Call, Events, FindHandler, Groups, Metrics, Node, Ping, Summary, ToLeader};
+        match self {
+            Ping | FindHandler(_) | Call { .. } | ToLeader(_, GroupCommand::View) => {
+                ClientRole::Read
+            }
+            Node | Summary | Groups { .. } | Metrics | Events { .. } => ClientRole::Read,
+            _ => ClientRole::Admin,
+        }
+    }
 }
 
 /// What a node does for any node of its cluster.

@@ -1,4 +1,4 @@
-//! The control protocol of `raftctl`, of attached processes, and of nodes that forward a command.
+//! The control protocol of `raftctl`, of clients, and of nodes that forward a command.
 //!
 //! Each [`Request`] has an id and gets one [`Answer`] or error, in any order; it is cancelled when
 //! its sender says so or disconnects. What has no bounded size is asked for in pages.
@@ -6,7 +6,8 @@
 //! | part | is |
 //! |---|---|
 //! | `session.rs` | the clients that programs and `raftctl` hold |
-//! | `server.rs` | the node's end of a connection |
+//! | `endpoints.rs` | how they connect from another host |
+//! | `server.rs`, `share.rs` | the node's end of a connection, and its limit on memory |
 //! | `answers.rs` | what the node does for each request, and who may ask for it |
 //! | `forwarding.rs` | passes a command on to the leader of its group, or to a named node |
 //! | `caller.rs` | the asking end of a connection |
@@ -17,13 +18,16 @@
 
 mod answers;
 mod caller;
+mod endpoints;
 mod forwarding;
 mod link;
 mod messages;
 mod server;
 mod session;
+mod share;
 
 pub(super) use answers::answer_locally;
+pub use endpoints::Endpoints;
 pub use messages::{
     Answer, ArchiveCall, GroupCommand, GroupView, Hosted, HostedReplica, NodeCommand, Request,
     Summary,

@@ -11,6 +11,7 @@ use super::answers::begin;
 use super::caller::REQUEST_BYTES_MAX;
 use super::link::{Link, Order, Outbox};
 use super::messages::{decode, encode, Answer};
+use super::share::Share;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::runtime::{Admitted, Callback, Cancel, NodeHandle, Origin, Source};
@@ -20,6 +21,8 @@ use crate::types::error::{Code, Error, Outcome, Result};
 const FORWARDED_BYTES_MAX: usize = 64 << 10;
 /// How many requests of one connection may run at a time.
 const RUNNING_MAX: usize = 1 << 18;
+/// About what the task of a request takes.
+const REQUEST_OVERHEAD_BYTES: usize = 1 << 10;
 /// An answer that is no longer than an error is sent even if the outbox is full.
 const SMALL_ANSWER_BYTES: usize = 256;
 
@@ -27,13 +30,19 @@ const SMALL_ANSWER_BYTES: usize = 256;
 pub(in crate::api) fn serve(node: Arc<NodeHandle>, stream: Box<dyn Stream>, admitted: Admitted) {
     let poller = node.control().poller().clone();
     let watch = poller.new_watch();
-    let bytes_max = match admitted.origin() {
-        Origin::Socket(_) => REQUEST_BYTES_MAX,
-        Origin::Peer(_) => FORWARDED_BYTES_MAX,
+    let (bytes_max, share) = match admitted.origin() {
+        Origin::Socket(_) => (REQUEST_BYTES_MAX, None),
+        Origin::Peer(_) => (FORWARDED_BYTES_MAX, None),
+        Origin::Client(_) => (REQUEST_BYTES_MAX, Some(Share::new(node.control().client_bytes()))),
     };
+    // Only with keepalive is the host of an idle client noticed to be gone.
+    if share.is_some() && stream.prepare().is_err() {
+        return;
+    }
     // After a shortage the client finds its connection closed.
     let Ok(link) = Link::new(stream, &watch, Order::Interleaved, bytes_max) else { return };
-    let requests = Arc::new(Requests { outbox: link.outbox().clone(), running: Mutex::default() });
+    let running = Mutex::new(Running { share, ..Running::default() });
+    let requests = Arc::new(Requests { outbox: link.outbox().clone(), running });
     poller.add(&watch, Server { node, admitted, link, requests });
 }
 
@@ -47,8 +56,36 @@ struct Server {
 /// The requests of one connection. Their answers come from any thread.
 struct Requests {
     outbox: Arc<Outbox>,
-    /// A request has no `Cancel` while it is being started.
-    running: Mutex<BTreeMap<u64, Option<Cancel>>>,
+    running: Mutex<Running>,
+}
+
+#[derive(Default)]
+struct Running {
+    /// The size of each. It has no `Cancel` while it is being started.
+    requests: BTreeMap<u64, (usize, Option<Cancel>)>,
+    bytes: usize,
+    /// Of the requests that have arrived in part.
+    unfinished_bytes: usize,
+    /// Only clients have one.
+    share: Option<Share>,
+}
+
+impl Running {
+    fn remove(&mut self, id: u64) -> Option<Cancel> {
+        let (bytes, cancel) = self.requests.remove(&id)?;
+        self.bytes -= bytes;
+        cancel
+    }
+
+    /// How much each of running requests, unfinished ones and unsent answers may take.
+    fn bytes_max(&mut self, outbox: &Outbox) -> usize {
+        let Some(share) = &mut self.share else { return usize::MAX };
+        share.update(self.bytes + self.unfinished_bytes + outbox.bytes())
+    }
+
+    fn has_unread_answers(&mut self, outbox: &Outbox) -> bool {
+        outbox.is_full() || outbox.bytes() > self.bytes_max(outbox)
+    }
 }
 
 impl Source for Server {
@@ -56,9 +93,10 @@ impl Source for Server {
         if self.link.send().is_err() {
             return false;
         }
-        let mut messages = Vec::new();
+        let (mut messages, Requests { outbox, running }) = (Vec::new(), &*self.requests);
+        let is_behind = running.lock().has_unread_answers(outbox);
         // A request never begins if its sender has already gone, as after a pause of this process.
-        if !self.requests.outbox.is_full() && self.link.receive(&mut messages).is_err() {
+        if !is_behind && self.link.receive(&mut messages).is_err() {
             return false;
         }
         for (id, message) in messages {
@@ -68,20 +106,22 @@ impl Source for Server {
                 self.requests.answer(id, Err(error));
             }
         }
-        true
+        let mut running = running.lock();
+        running.unfinished_bytes = self.link.unfinished_bytes();
+        running.unfinished_bytes <= running.bytes_max(outbox)
     }
 }
 
 impl Server {
     fn start(&self, id: u64, message: &Bytes) -> Result<()> {
         let request = decode(message, Outcome::Rejected)?;
-        self.requests.add(id)?;
+        self.requests.add(id, message.len() + REQUEST_OVERHEAD_BYTES)?;
         let requests = self.requests.clone();
         let callback = Callback::quick(move |answer| requests.answer(id, answer));
         let start = || begin(&self.node, self.admitted.origin(), request, callback);
         let panicked = |_| Err(Error::unknown(Code::Panicked, "the handler panicked"));
         let cancel = catch_unwind(AssertUnwindSafe(start)).unwrap_or_else(panicked)?;
-        if let Some(running) = self.requests.running.lock().get_mut(&id) {
+        if let Some((_, running)) = self.requests.running.lock().requests.get_mut(&id) {
             *running = Some(cancel);
         }
         Ok(())
@@ -90,36 +130,44 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let running = std::mem::take(&mut *self.requests.running.lock());
-        running.into_values().flatten().for_each(|cancel| cancel());
+        let Running { requests, .. } = std::mem::take(&mut *self.requests.running.lock());
+        requests.into_values().filter_map(|(_, cancel)| cancel).for_each(|cancel| cancel());
     }
 }
 
 impl Requests {
-    fn add(&self, id: u64) -> Result<()> {
+    fn add(&self, id: u64, bytes: usize) -> Result<()> {
+        // A request that reuses an id would otherwise run on without being counted.
+        self.cancel(id);
         let mut running = self.running.lock();
-        if running.len() >= RUNNING_MAX {
-            let message =
-                format!("{RUNNING_MAX} requests of this client are running: wait for one");
+        let count = running.requests.len();
+        if count >= RUNNING_MAX || running.bytes + bytes > running.bytes_max(&self.outbox) {
+            let message = format!(
+                "the node has no room for another request of this client, beside {count} that are \
+                 running: try again later"
+            );
             return Err(Error::rejected(Code::Busy, message));
         }
-        running.insert(id, None);
+        running.requests.insert(id, (bytes, None));
+        running.bytes += bytes;
         Ok(())
     }
 
     fn cancel(&self, id: u64) {
-        let cancel = self.running.lock().remove(&id);
-        if let Some(cancel) = cancel.flatten() {
+        let cancel = self.running.lock().remove(id);
+        if let Some(cancel) = cancel {
             cancel();
         }
     }
 
     fn answer(&self, id: u64, answer: Result<Answer>) {
-        let finished = self.running.lock().remove(&id);
+        let mut running = self.running.lock();
+        let (finished, is_behind) = (running.remove(id), running.has_unread_answers(&self.outbox));
+        drop(running);
         drop(finished);
         let mut message = encode(&answer);
         // Any number of requests may have been read before the first answer was ready.
-        if message.len() > SMALL_ANSWER_BYTES && self.outbox.is_full() {
+        if message.len() > SMALL_ANSWER_BYTES && is_behind {
             let discarded = "the answer was discarded, because earlier ones have not been read";
             message = encode(&Err::<Answer, _>(Error::unknown(Code::Busy, discarded)));
         }

@@ -1,4 +1,4 @@
-//! The clients of the socket in a data directory: a program's, and that of `raftctl`.
+//! The clients of a node: a program's, and that of `raftctl`.
 
 use std::fmt;
 use std::future::Future;
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use super::caller::Caller;
+use super::endpoints::Endpoints;
 use super::messages::{other_version, Answer, Request};
 use crate::api::pending::Pending;
 use crate::api::scheduler::{self, Scheduler};
@@ -37,8 +38,8 @@ fn start_caller(scheduler: &Scheduler, stream: Box<dyn Stream>) -> Result<Caller
     Ok(caller)
 }
 
-/// A connection to a control handler of the node that has a data directory open, usually in another
-/// process: see [`Node::add_control_handler`](crate::Node::add_control_handler). Dropping it closes
+/// A connection to a control handler of a node, which is usually in another process, or on another
+/// host: see [`Node::add_control_handler`](crate::Node::add_control_handler). Dropping it closes
 /// the connection.
 ///
 /// **Threads**: calls may be made from any thread, and many may be in flight.
@@ -65,6 +66,37 @@ impl ControlClient {
             Code::PermissionDenied | Code::ResourceExhausted => error,
             _ => Error::rejected(Code::Unreachable, error.message),
         })?;
+        ControlClient::over(
+            scheduler,
+            stream,
+            name,
+            timeout,
+            &format!("in {}", directory.display()),
+        )
+    }
+
+    /// Like [`connect`](ControlClient::connect), for the node at one address of `endpoints`.
+    ///
+    /// **Errors**: also `Busy` if the node has too many clients; `HandshakeRefused`;
+    /// `WrongIdentity` if it is of another cluster than an earlier one.
+    pub fn dial(
+        scheduler: &Scheduler,
+        (endpoints, address): (&Endpoints, &str),
+        name: &str,
+        timeout: Duration,
+    ) -> Result<ControlClient> {
+        scheduler.0.check_process()?;
+        let stream = endpoints.dial(address, timeout)?;
+        ControlClient::over(scheduler, stream, name, timeout, &format!("at {address}"))
+    }
+
+    fn over(
+        scheduler: &Scheduler,
+        stream: Box<dyn Stream>,
+        name: &str,
+        timeout: Duration,
+        place: &str,
+    ) -> Result<ControlClient> {
         let (caller, handler) = (start_caller(scheduler, stream)?, name.to_string());
         let found = caller.send(&Request::FindHandler(handler.clone()))?;
         // A thread of the library may connect, and could not wait for a `Pending`.
@@ -74,8 +106,7 @@ impl ControlClient {
             Ok(Ok(_)) => Ok(ControlClient { caller, scheduler: scheduler.clone(), handler }),
             Ok(Err(error)) if error.code != Code::Unreachable => Err(error),
             _ => {
-                let place = directory.display();
-                let message = format!("the node in {place} has not accepted the connection");
+                let message = format!("the node {place} has not accepted the connection");
                 Err(Error::rejected(Code::Unreachable, message))
             }
         }
@@ -155,6 +186,11 @@ impl Session {
                 stream => return Session::over(stream?),
             }
         }
+    }
+
+    /// Connects to the node at one address of `endpoints`. **Errors**: see [`ControlClient::dial`].
+    pub fn dial(endpoints: &Endpoints, address: &str) -> Result<Session> {
+        Session::over(endpoints.dial(address, TRANSITION_MAX)?)
     }
 
     /// A session on any connection to a node.

@@ -72,6 +72,7 @@ pub(in crate::runtime) fn transport_options(
     transport.listen_address = options.listen_address.clone();
     transport.security = security;
     transport.insecure_transport = options.insecure_transport;
+    transport.clients_max = options.clients_max as usize;
     transport.has_connector = options.connector.is_some();
     transport.seed = seed;
     transport.frame_bytes_max = FRAME_BYTES_MAX;

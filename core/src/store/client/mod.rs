@@ -3,6 +3,7 @@
 //! never because it is slow.
 
 mod direct;
+mod remote;
 mod renewals;
 mod route;
 mod site;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use futures_channel::oneshot;
 
 pub(super) use self::direct::Extract;
+pub(super) use self::remote::Remote;
 pub(super) use self::renewals::renewal_timed_out;
 pub(super) use self::site::Site;
 
@@ -28,7 +30,7 @@ use super::{Changes, Command, Cursor, KeyRange, Page, Part, Query, Response, Rev
 use super::{StoreStatus, Txn, TxnResult};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
-use crate::{Code, Error, Group, Outcome, Result, Scheduler};
+use crate::{Code, Error, Group, GroupOptions, Outcome, Result, Scheduler};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
@@ -44,6 +46,8 @@ pub(super) struct Client {
     /// Once it is set, calls are refused, waits end, and leases are lost.
     pub closing: Latch,
     route: Route,
+    /// Whether it goes to another member when its own fails.
+    changes_members: bool,
     renewals: Renewals,
     /// The highest of any status so far.
     applied_index: AtomicU64,
@@ -65,7 +69,7 @@ struct Closer {
 impl Client {
     /// A client of a member in this process. Closing it stops the member.
     pub fn of_member(scheduler: Scheduler, timeout: Duration, member: Arc<Member>) -> Arc<Client> {
-        let (client, closer) = Client::new(scheduler, timeout);
+        let (client, closer) = Client::new(scheduler, timeout, false);
         client.route.set(Backend::Local(member.clone()));
         let closing = client.clone();
         detach(&client.scheduler, async move {
@@ -75,7 +79,29 @@ impl Client {
         client
     }
 
-    fn new(scheduler: Scheduler, timeout: Duration) -> (Arc<Client>, Closer) {
+    fn of_remote() -> Result<(Arc<Client>, Closer)> {
+        let timeout = Duration::from_millis(GroupOptions::default().proposal_timeout_ms);
+        Ok(Client::new(Scheduler::new()?, timeout, true))
+    }
+
+    /// Blocks until `reach` has given a new client its route, and closes the client if that fails.
+    fn open<F: Future<Output = Result<()>> + Send + 'static>(
+        (client, closer): (Arc<Client>, Closer),
+        reach: impl FnOnce(Closer) -> F,
+    ) -> Result<Arc<Client>> {
+        if let Err(error) = client.scheduler.spawn(reach(closer)).wait() {
+            // On a thread of the library, this only begins to close.
+            let _ = client.scheduler.close_after(async { Ok(()) }).wait();
+            return Err(error);
+        }
+        Ok(client)
+    }
+
+    fn new(
+        scheduler: Scheduler,
+        timeout: Duration,
+        changes_members: bool,
+    ) -> (Arc<Client>, Closer) {
         let (sender, finished) = oneshot::channel();
         let unfinished = Arc::new(Unfinished(sender));
         let client = Arc::new(Client {
@@ -83,6 +109,7 @@ impl Client {
             timeout,
             closing: Latch::default(),
             route: Route::default(),
+            changes_members,
             renewals: Renewals::default(),
             applied_index: AtomicU64::new(0),
             unfinished: Arc::downgrade(&unfinished),
@@ -209,7 +236,8 @@ impl Client {
             let answer = match self.route.send(&self.scheduler, &request(wait), deadline).await {
                 Err(error) => {
                     // A wait whose answer was lost does not count toward the timeout.
-                    let is_lost = matches!(error.code, Code::Unreachable | Code::Busy);
+                    let is_lost = matches!(error.code, Code::Unreachable | Code::Busy)
+                        || self.changes_members && self.is_transient(&error);
                     let end = if is_lost { self.deadline() } else { deadline };
                     self.repeat(&request(Duration::ZERO), Some(error), end, Ok).await
                 }
@@ -229,7 +257,10 @@ impl Client {
         let mut status =
             content!(self.call(&Request::Status(freshness), end).await, Answer::Status)?;
         if status.applied_index < seen {
-            let again = self.call(&Request::Status(Freshness::CaughtUp), end).await;
+            // Another member may lag although it has once caught up.
+            let fresh =
+                if self.changes_members { Freshness::Linearizable } else { Freshness::CaughtUp };
+            let again = self.call(&Request::Status(fresh), end).await;
             status = content!(again, Answer::Status)?;
         }
         self.applied_index.fetch_max(status.applied_index, Ordering::Relaxed);
@@ -277,12 +308,12 @@ impl Client {
             let is_safe =
                 !may_have_effect || request.is_repeatable() || is_on(Bug::RepeatAWriteWithoutAKey);
             // A watcher is told that its member is cut off, so that it can move to another.
-            let is_cut_off =
-                matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
+            let is_cut_off = !self.changes_members
+                && matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
             // A hurried last attempt would only lose this one's reason, and its certain outcome.
             let is_out_of_time = (error.code, error.outcome) == (Code::Timeout, Outcome::Rejected)
                 && deadline.left() < allowed / 2;
-            let is_final = !is_safe || is_cut_off || is_out_of_time || !is_transient(&error);
+            let is_final = !is_safe || is_cut_off || is_out_of_time || !self.is_transient(&error);
             if is_final || !pauses.next(deadline).await {
                 break error;
             }
@@ -296,9 +327,37 @@ impl Client {
         }
         Err(error)
     }
+
+    /// Whether the error may be over after a change of leader, or of the process that is asked.
+    fn is_transient(&self, error: &Error) -> bool {
+        use Code::{NoLeader, NotLeader, OutcomeLost, Overwritten, Timeout, Unreachable};
+        match error.code {
+            NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable => true,
+            // The process that runs the node had no room for the answer.
+            Code::Busy => error.outcome == Outcome::Unknown,
+            code => self.changes_members && is_of_member(code),
+        }
+    }
+}
+
+/// Whether the member is out of service, which another need not be.
+fn is_of_member(code: Code) -> bool {
+    use Code::{ApplyFailed, Corrupted, Forming, Io, Removed, RestoreFailed, WrongIdentity};
+    matches!(code, Forming | Removed | Io | Corrupted | WrongIdentity | ApplyFailed | RestoreFailed)
 }
 
 impl Closer {
+    /// A latch that is set when the member may be stopped.
+    fn into_latch(self) -> Arc<Latch> {
+        let (stop, scheduler) = (Arc::<Latch>::default(), self.client.scheduler.clone());
+        let stopping = stop.clone();
+        detach(&scheduler, async move {
+            self.wait().await;
+            stopping.set();
+        });
+        stop
+    }
+
     /// Completes when the member may be stopped.
     async fn wait(self) {
         let Closer { client, unfinished, finished } = self;
@@ -311,18 +370,6 @@ impl Closer {
 
 fn decode_write(answer: Answer) -> Result<Response> {
     Response::decode(&content!(Ok::<_, Error>(answer), Answer::Write)?)
-}
-
-/// Whether the error may be over after a change of leader, or of the process that runs the node.
-fn is_transient(error: &Error) -> bool {
-    use Code::{NoLeader, NotLeader, OutcomeLost, Overwritten, Timeout, Unreachable};
-    // The process that runs the node had no room for the answer.
-    let is_unanswered = (error.code, error.outcome) == (Code::Busy, Outcome::Unknown);
-    is_unanswered
-        || matches!(
-            error.code,
-            NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable
-        )
 }
 
 /// The growing pauses between attempts.

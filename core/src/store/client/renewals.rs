@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 
-use super::{closed, is_transient, Client, Pauses};
+use super::{closed, Client, Pauses};
 use crate::os::lock::Mutex;
 use crate::store::request::{content, Answer, Request, WriteKind};
 use crate::store::waiting::{detach, Deadline};
@@ -45,7 +45,7 @@ impl Client {
         loop {
             let sent_at = self.scheduler.uptime();
             match self.renew_once(id, timeout).await {
-                Err(error) if is_transient(&error) && pauses.next(retry_until).await => {}
+                Err(error) if self.is_transient(&error) && pauses.next(retry_until).await => {}
                 ttl => return Ok(ttl?.map(|ttl| Renewed { ttl, sent_at })),
             }
         }

@@ -11,7 +11,7 @@ use super::{Client, Closer, Pauses};
 use crate::store::invalid;
 use crate::store::member::Member;
 use crate::store::request::{content, handler_name, Answer, Identity, Request};
-use crate::store::waiting::{detach, unless, Latch};
+use crate::store::waiting::{detach, unless};
 use crate::{
     Code, ControlClient, Error, GroupId, GroupOptions, Machine, Node, NodeOptions, Result,
     Scheduler,
@@ -58,20 +58,13 @@ impl Site {
 
     /// A client that has reached the member. Blocks.
     pub fn open(self: &Arc<Site>) -> Result<Arc<Client>> {
-        let (client, closer) = self.new_client()?;
-        let (site, opening) = (self.clone(), client.clone());
-        let opened = client.scheduler.spawn(async move {
-            let backend = site.reach_first(&opening).await?;
-            opening.route.set(backend);
-            detach(&opening.scheduler, site.supervise(closer));
+        let site = self.clone();
+        Client::open(self.new_client()?, |closer| async move {
+            let client = closer.client.clone();
+            client.route.set(site.reach_first(&client).await?);
+            detach(&client.scheduler, site.supervise(closer));
             Ok(())
-        });
-        if let Err(error) = opened.wait() {
-            // On a thread of the library, this only begins to close.
-            let _ = client.scheduler.close_after(async { Ok(()) }).wait();
-            return Err(error);
-        }
-        Ok(client)
+        })
     }
 
     /// For a forked child: a client whose calls wait until it has reached the member.
@@ -87,7 +80,8 @@ impl Site {
     fn new_client(&self) -> Result<(Arc<Client>, Closer)> {
         let defaults = GroupOptions::default();
         let group = self.options.as_ref().map_or(&defaults, |(_, group)| group);
-        Ok(Client::new(Scheduler::new()?, Duration::from_millis(group.proposal_timeout_ms)))
+        let timeout = Duration::from_millis(group.proposal_timeout_ms);
+        Ok(Client::new(Scheduler::new()?, timeout, false))
     }
 
     async fn reach_first(self: &Arc<Site>, client: &Client) -> Result<Backend> {
@@ -104,12 +98,7 @@ impl Site {
 
     /// Keeps the client connected, until it closes.
     async fn supervise(self: Arc<Site>, closer: Closer) {
-        let (client, stop) = (closer.client.clone(), Arc::new(Latch::default()));
-        let stopping = stop.clone();
-        detach(&client.scheduler, async move {
-            closer.wait().await;
-            stopping.set();
-        });
+        let (client, stop) = (closer.client.clone(), closer.into_latch());
         let result = loop {
             match client.route.backend() {
                 Some(Backend::Local(member)) => {

@@ -1,5 +1,5 @@
 //! A store's member in the process that runs its node. It answers [`Request`]s, from this process
-//! and from the control socket alike. It makes one attempt for each: the client decides on retries.
+//! and from control connections alike. It makes one attempt for each: the client decides on retries.
 
 mod admission;
 mod expiry;
@@ -23,15 +23,15 @@ use self::expiry::LeaseDeadlines;
 use self::machine::Applied;
 use self::maintenance::Maintenance;
 use super::command::{decode, encode, unexpected_answer};
-use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKind};
+use super::request::{handler_name, Answer, Freshness, Identity, Members, Request, WriteKind};
 use super::state::{State, Summary};
 use super::waiting::{detach, unless, Deadline, Latch};
 use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
-    Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome, Pending,
-    Problem, Registration, Result, Scheduler,
+    Bytes, ClientRole, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node,
+    Outcome, Pending, Problem, Registration, Result, Scheduler,
 };
 
 /// An answer for another process is copied, often on the event loop. So the items of a range are
@@ -208,30 +208,40 @@ impl Member {
             }
             Request::Health => Answer::Health(self.node.health()?),
             Request::Metrics => Answer::Metrics(self.node.metrics()?),
+            Request::Members => {
+                let addresses = self.group.members()?.into_iter().map(|it| it.address).collect();
+                let is_ready = self.group.status()?.ready && self.has_leader();
+                Answer::Members(Members { addresses, is_ready })
+            }
         })
     }
 
     fn add_handlers(self: &Arc<Member>) -> Result<Vec<Registration>> {
         let (member, scheduler) = (Arc::downgrade(self), self.scheduler.clone());
-        let serve = move |request| {
+        let serve = move |request, role| {
             let (scheduler, work) =
-                (scheduler.clone(), Member::serve_encoded(member.clone(), request));
-            Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(work)))
+                (scheduler.clone(), Member::serve_encoded(member.clone(), request, role));
+            Ok(Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(work))))
         };
         let (applied, group_id) = (self.applied.clone(), self.group.group_id());
         let problems = self.problems.clone();
         Ok(vec![
             self.node.add_health_handler(move || problems.lock().clone())?,
-            self.node.add_control_handler(&handler_name(group_id), serve)?,
+            self.node.add_client_handler(&handler_name(group_id), serve)?,
             self.node.add_metrics_handler(move || metrics::of(group_id, applied.status()))?,
         ])
     }
 
-    async fn serve_encoded(member: Weak<Member>, request: Bytes) -> Result<Bytes> {
+    async fn serve_encoded(
+        member: Weak<Member>,
+        request: Bytes,
+        role: ClientRole,
+    ) -> Result<Bytes> {
         let stopped = || Error::rejected(Code::Stopped, "the store is closed");
         let unknown = || Error::rejected(Code::NewerFormat, unexpected_answer().message);
         let member = member.upgrade().ok_or_else(stopped)?;
         let (request, timeout): (Request, Duration) = decode(&request).ok_or_else(unknown)?;
+        request.check_role(role)?;
         member.serve_in_parts(&request, timeout, PART_BYTES).await.map(|answer| encode(&answer))
     }
 

@@ -1,5 +1,6 @@
 //! The store on real nodes. Its state machine has unit tests, and the simulator adds faults.
 
+mod clients;
 mod keys;
 mod leases;
 mod locks;

@@ -259,6 +259,7 @@ impl EventLoop {
             Inbound::Control { peer, stream } => {
                 self.node.control().admit(stream, Origin::Peer(peer))
             }
+            Inbound::Client { client, stream } => self.node.control().admit_client(stream, client),
             Inbound::Connect(call) => {
                 call_connector(self.node.supervisor(), self.node.inbox(), self.node.options(), call)
             }

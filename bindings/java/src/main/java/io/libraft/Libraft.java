@@ -36,6 +36,32 @@ public final class Libraft {
     }
 
     /**
+     * Derives the key of a client from the cluster key. The result is a secret, but gives only
+     * its role, only for a time, and can issue no other key.
+     *
+     * <p>{@code role} is {@code read}, {@code write} or {@code admin}. {@code name} appears in
+     * the logs of the nodes: 1 to 64 letters, digits and {@code -._~}.
+     *
+     * @param clusterKey the cluster key
+     * @param cluster the cluster
+     * @param name the name
+     * @param role the role
+     * @param validFor the valid for
+     * @return the result
+     */
+    public static String generateClientKey(
+            String clusterKey, String cluster, String name, String role, Duration validFor) {
+        return Handle.NONE.call(
+                "generate_client_key",
+                ValueReader::readString,
+                clusterKey,
+                cluster,
+                name,
+                role,
+                validFor);
+    }
+
+    /**
      * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
      * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
      * default the call has no timeout.

@@ -316,4 +316,17 @@ public final class NodeOptions extends Options {
         set("memoryBytesMax", memoryBytesMax);
         return this;
     }
+
+    /**
+     * How many clients of other hosts may be connected to this node's port. Each takes a file
+     * descriptor. With 0, the node serves none. Without {@code clusterKey} or {@code
+     * certificate}, every client is an admin.
+     *
+     * @param clientsMax By default 0; from 0 to 65,536.
+     * @return this
+     */
+    public NodeOptions clientsMax(long clientsMax) {
+        set("clientsMax", clientsMax);
+        return this;
+    }
 }

@@ -3,6 +3,7 @@ package io.libraft;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executor;
 
@@ -81,6 +82,43 @@ public final class Store extends StoreCalls implements AutoCloseable {
         Handle runtime = OpenNodes.LEFT_OPEN.withTimeout(timeout);
         return Context.open(
                 runtime, executor, "Runtime.attach_store", Store::new, directory, groupId);
+    }
+
+    /**
+     * Uses the store that other hosts run as group 1, as a client: without a directory, and without
+     * a vote. The client learns the other members, and goes to another one when its own dies, hangs
+     * or has no leader. Watches, leases and locks continue there. This blocks.
+     *
+     * @param addresses those of some members, whose nodes need {@code clientsMax}
+     * @param clientKey from {@code raftctl client-key}, or the path of a file that has it; null for
+     *     nodes whose connections are plain
+     * @return the store
+     * @throws LibraftException {@link ErrorCode#UNREACHABLE}, {@link ErrorCode#GROUP_NOT_FOUND},
+     *     {@link ErrorCode#PERMISSION_DENIED} or {@link ErrorCode#HANDSHAKE_REFUSED}
+     */
+    public static Store connect(List<String> addresses, String clientKey) {
+        return connect(addresses, clientKey, 1, null, Pending.FOREVER);
+    }
+
+    /**
+     * Like {@link #connect(List, String)}, with another group, an executor or a timeout.
+     *
+     * @param addresses those of some members
+     * @param clientKey the client's key
+     * @param groupId the id of the store's group
+     * @param executor as for {@link Node#open(NodeOptions, Executor, Duration)}; may be null
+     * @param timeout the longest time that connecting may take
+     * @return the store
+     */
+    public static Store connect(
+            List<String> addresses,
+            String clientKey,
+            long groupId,
+            Executor executor,
+            Duration timeout) {
+        Handle runtime = OpenNodes.LEFT_OPEN.withTimeout(timeout);
+        String call = "Runtime.connect_store";
+        return Context.open(runtime, executor, call, Store::new, addresses, clientKey, groupId);
     }
 
     /**

@@ -30,6 +30,21 @@ class StoreTest extends OneStore {
     }
 
     @Test
+    void aClientHasTheRoleOfItsKey() throws Exception {
+        String secret = Libraft.generateClusterKey();
+        String key = Libraft.generateClientKey(secret, "test", "web", "read", Duration.ofHours(1));
+        NodeOptions node = OneNode.options(OneNode.folder()).clusterKey(secret).clientsMax(1);
+        try (Store member = Store.open(node, OneNode.groupOptions())) {
+            member.put("a", "b").await();
+            String address = member.group().members().get(0).address();
+            try (Store client = Store.connect(List.of(address), key)) {
+                assertEquals("b", client.get("a").await().orElseThrow().valueText());
+                assertFails(ErrorCode.PERMISSION_DENIED, client.put("a", "c")::await);
+            }
+        }
+    }
+
+    @Test
     void aRangeContinuesAfterItsPage() throws Exception {
         for (String key : List.of("a/1", "a/2", "a0")) {
             store.put(key, "").await();

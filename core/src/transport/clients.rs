@@ -1,0 +1,49 @@
+//! The handshake of a client. Its connection then leaves the event loop, for the control protocol.
+
+use std::sync::Arc;
+
+use super::connection::Connection;
+use super::Transport;
+use crate::types::client::ClientIdentity;
+use crate::types::error::Code;
+use crate::wire::{Refuse, Welcome, PROTOCOL_MAX, PROTOCOL_MIN};
+
+/// Counts as one of the node's clients until it is dropped.
+#[derive(Debug)]
+pub struct AdmittedClient {
+    pub identity: ClientIdentity,
+    pub counted: Arc<()>,
+}
+
+impl Transport {
+    /// Decides on a client that speaks this version of the protocol.
+    pub(super) fn admit_client(
+        &self,
+        connection: &Connection,
+        protocol: u32,
+    ) -> Result<(Welcome, AdmittedClient), Refuse> {
+        let node_id = self.options.identity.node_id;
+        let refuse = |code, why: &str| Refuse::new(code, format!("node {node_id} {why}"));
+        let identity = match (&self.options.security, &connection.session) {
+            // The stream checks the certificate again before it passes on any request.
+            (Some(security), Some(session)) => security.client(session),
+            _ => (!self.authenticates()).then(ClientIdentity::anonymous),
+        };
+        let identity = identity.ok_or_else(|| {
+            refuse(Code::PermissionDenied, "takes no node's certificate for a client's")
+        })?;
+        // The transport holds one reference itself.
+        let (count, count_max) = (Arc::strong_count(&self.clients) - 1, self.options.clients_max);
+        if count_max == 0 {
+            Err(refuse(Code::PermissionDenied, "serves no clients: set its option `clients_max`"))
+        } else if count >= count_max {
+            Err(refuse(Code::Busy, &format!("has {count} clients, which is its `clients_max`")))
+        } else if protocol < PROTOCOL_MIN {
+            Err(refuse(Code::HandshakeRefused, "needs a client with a newer libraft"))
+        } else {
+            let welcome =
+                Welcome { protocol: protocol.min(PROTOCOL_MAX), peer_info: self.peer_info() };
+            Ok((welcome, AdmittedClient { identity, counted: self.clients.clone() }))
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Clients of other hosts: how they move between members, and what their keys allow.
+
+use libraft::control::{ArchiveCall, GroupCommand, Request, Session};
+use libraft::store::{KeyRange, LimitChanges, LockOptions, Operation, Renewal, Txn};
+use libraft::{generate_client_key, generate_cluster_key, Change, ClientRole, Code, Endpoints};
+use libraft::{NodeOptions, Pending, Result};
+use ClientRole::{Admin, Read, Write};
+
+use super::*;
+use crate::support::proxy::Proxy;
+
+fn serving(folder: &Folder, node_id: u64, count: u64, clients_max: u64) -> Store {
+    let node = NodeOptions { clients_max, ..node_options(folder, node_id) };
+    Store::open(node, options(folder, count)).unwrap()
+}
+
+fn members(folder: &Folder, count: u64) -> Vec<Store> {
+    let stores = Vec::from_iter((1..=count).map(|node_id| serving(folder, node_id, count, 10)));
+    stores.iter().for_each(|store| store.wait_ready(TIMEOUT).wait().unwrap());
+    stores
+}
+
+fn key_for(folder: &Folder, role: ClientRole, valid_for: Duration) -> String {
+    let cluster_key = node_options(folder, 1).cluster_key;
+    generate_client_key(&cluster_key, "tests", "web", role, valid_for).unwrap()
+}
+
+fn connect(folder: &Folder, address: &str, role: ClientRole) -> Store {
+    Store::connect([address], &key_for(folder, role, 60 * TIMEOUT), 1).unwrap()
+}
+
+/// The client has a lock and a watch through its first member, which `fail` takes from it.
+fn continues_elsewhere(client: &Store, other: &Store, fail: impl FnOnce()) {
+    let mut watch = client.watch(KeyRange::prefix("k/")).wait().unwrap();
+    let lock = client.lock("job", LockOptions::default().with_ttl(LONG_TTL)).wait().unwrap();
+    let lease = client.lease(LONG_TTL, Renewal::Manual).wait().unwrap();
+    let mut next = || watch.next_timeout(TIMEOUT).unwrap().unwrap().item.key;
+    put(client, "k/1", "");
+    assert_eq!(next(), "k/1");
+    fail();
+    put(other, "k/2", "");
+    assert_eq!(next(), "k/2");
+    lease.renew().timeout(TIMEOUT).wait().unwrap();
+    put(client, "k/3", "");
+    assert_eq!(next(), "k/3");
+    assert!(lock.unlock().wait().unwrap());
+}
+
+#[test]
+fn a_client_that_was_given_one_address_outlasts_that_member() {
+    let folder = Folder::with_key();
+    let stores = members(&folder, 3);
+    let client = connect(&folder, &folder.address(1), Write);
+    continues_elsewhere(&client, &stores[1], || stores[0].close().wait().unwrap());
+}
+
+#[test]
+fn a_client_leaves_a_member_that_is_removed() {
+    let folder = Folder::with_key();
+    let stores = members(&folder, 3);
+    let leads = leader(&stores);
+    let removed = (leads as u64 + 1) % 3 + 1;
+    let client = connect(&folder, &folder.address(removed), Write);
+    let group = stores[leads].group().unwrap();
+    let remove = || drop(crate::support::change(&group, vec![Change::remove(removed)]).unwrap());
+    continues_elsewhere(&client, &stores[leads], remove);
+}
+
+#[test]
+fn a_client_leaves_a_node_that_hangs_and_repeats_only_a_write_with_a_key() {
+    let folder = Folder::with_key();
+    let stores = members(&folder, 3);
+    let proxy = Proxy::holding(&folder.address(9), &folder.address(1), 50_000);
+    let client = connect(&folder, &proxy.address, Write);
+    continues_elsewhere(&client, &stores[1], || {
+        // Its first part stalls the connection.
+        let once = client.put("once", vec![0; 500_000]).timeout(TIMEOUT).submit().unwrap();
+        let keyed = Txn::from(Operation::increment("n", 1)).with_idempotency_key("first");
+        client.txn(keyed).timeout(TIMEOUT).wait().unwrap();
+        assert_eq!(once.wait().unwrap_err().outcome, libraft::Outcome::Unknown);
+    });
+    assert_eq!((text(&stores[1], "n").as_deref(), text(&stores[1], "once")), (Some("1"), None));
+    proxy.release();
+}
+
+#[test]
+fn each_role_may_do_what_the_lower_ones_may_and_nothing_of_the_higher_ones() {
+    let folder = Folder::with_key();
+    let stores = members(&folder, 1);
+    let lease = stores[0].lease(LONG_TTL, Renewal::Manual).wait().unwrap();
+    for role in [Read, Write, Admin] {
+        let check = |needed: ClientRole, what: &str, result: Result<()>| {
+            let is_refused = result.is_err_and(|error| error.code == Code::PermissionDenied);
+            assert_eq!(is_refused, role < needed, "{role:?}: {what}");
+        };
+        fn end<T: Send + 'static>(call: Pending<'_, T>) -> Result<()> {
+            call.wait().map(drop)
+        }
+        let client = connect(&folder, &folder.address(1), role);
+        let get = || Txn::from(Operation::get("a"));
+        let mut hidden_put = get();
+        hidden_put.otherwise.push(Operation::put("a", ""));
+        check(Read, "get", end(client.get("a")));
+        check(Read, "a txn that reads", end(client.txn(get())));
+        check(Read, "leases", end(client.leases()));
+        check(Read, "health", end(client.health()));
+        check(Write, "a txn with a key", end(client.txn(get().with_idempotency_key("a"))));
+        check(Write, "a txn that may write", end(client.txn(hidden_put)));
+        check(Write, "put", end(client.put("a", "")));
+        check(Write, "lease", end(client.lease(LONG_TTL, Renewal::Manual)));
+        check(Write, "renew", end(client.renew_lease(lease.id())));
+        check(Write, "revoke", end(client.revoke_lease(u64::MAX)));
+        check(Admin, "compact", end(client.compact(1)));
+        check(Admin, "limits", end(client.set_limits(LimitChanges::default())));
+
+        let endpoints = Endpoints::new(vec![folder.address(1)], &key_for(&folder, role, TIMEOUT));
+        let session = Session::dial(&endpoints.unwrap(), &folder.address(1)).unwrap();
+        for (needed, request) in [
+            (Read, Request::Summary),
+            (Read, Request::ToLeader(1, GroupCommand::View)),
+            (Admin, Request::ToLeader(1, GroupCommand::Transfer(1))),
+            (Admin, Request::Change { group_id: 1, steps: vec![Change::remove(7)] }),
+            (Admin, Request::Undrain),
+            (Admin, Request::Snapshot(1)),
+            (Admin, Request::Archive { group_id: None, call: ArchiveCall::Sync }),
+        ] {
+            check(needed, &format!("{request:?}"), session.ask(request).map(drop));
+        }
+        let directory = Some(folder.node(9).display().to_string());
+        let written = session.ask(Request::Backup { group_id: 1, directory });
+        assert_eq!(written.unwrap_err().code, Code::PermissionDenied);
+    }
+}
+
+#[test]
+fn a_node_serves_only_as_many_clients_as_it_is_told_to_and_only_its_own() {
+    let folder = Folder::with_key();
+    let dial = |key: &str| {
+        Session::dial(&Endpoints::new(vec![folder.address(1)], key)?, &folder.address(1))
+    };
+    let refusal = |key: &str| dial(key).map(drop).unwrap_err();
+    let key = key_for(&folder, Admin, TIMEOUT);
+    let store = serving(&folder, 1, 1, 0);
+    assert!(Store::connect([folder.address(1)], &key, 1)
+        .unwrap_err()
+        .message
+        .contains("clients_max"));
+    store.close().wait().unwrap();
+
+    let _store = serving(&folder, 1, 1, 1);
+    let first = dial(&key).unwrap();
+    assert_eq!(refusal(&key).code, Code::Busy);
+    drop(first);
+    eventually("room for another", || dial(&key).ok());
+
+    let own = node_options(&folder, 1).cluster_key;
+    let key_of =
+        |key: &str, cluster| generate_client_key(key, cluster, "a", Admin, TIMEOUT).unwrap();
+    // It trusts the node, which does not trust it.
+    let foreign = key_of(&format!("{} {own}", generate_cluster_key().unwrap()), "tests");
+    for key in [&foreign, &key_of(&own, "other"), ""] {
+        assert_eq!(refusal(key).code, Code::HandshakeRefused, "{}", refusal(key));
+    }
+    for key in [&own, &key[..key.len() - 2]] {
+        let error = refusal(key);
+        assert!(error.code == Code::InvalidArgument && !error.message.contains(&key[30..50]));
+    }
+}
+
+#[test]
+fn a_key_that_expires_ends_its_connection() {
+    let folder = Folder::with_key();
+    let _stores = members(&folder, 1);
+    let (key, session) = eventually("a connection before the expiry", || {
+        let key = key_for(&folder, Read, Duration::from_secs(2));
+        let endpoints = Endpoints::new(vec![folder.address(1)], &key).ok()?;
+        Some((key, Session::dial(&endpoints, &folder.address(1)).ok()?))
+    });
+    eventually("the expiry", || session.ask(Request::Ping).err());
+    assert!(Store::connect([folder.address(1)], &key, 1).unwrap_err().message.contains("expired"));
+}
+
+#[test]
+fn a_client_of_plain_nodes_needs_no_key_and_moves_large_values() {
+    let folder = Folder::new();
+    let _stores = members(&folder, 1);
+    let client = Store::connect([folder.address(1)], "", 1).unwrap();
+    let value = "x".repeat(1_000_000);
+    put(&client, "large", &value);
+    assert_eq!(text(&client, "large"), Some(value));
+    assert_eq!(Store::connect([folder.address(1)], "", 2).unwrap_err().code, Code::GroupNotFound);
+}
+
+#[test]
+fn a_burst_of_writes_and_reads_passes_through_tls() {
+    let folder = Folder::with_key();
+    let _stores = members(&folder, 1);
+    let (client, value) = (connect(&folder, &folder.address(1), Write), vec![7; 300_000]);
+    let put = |key: u8| client.put([key], &value).timeout(TIMEOUT).submit().unwrap();
+    for write in Vec::from_iter((1..=50).map(put)) {
+        write.wait().unwrap();
+    }
+    let get = |key: u8| client.get([key]).timeout(TIMEOUT).submit().unwrap();
+    for read in Vec::from_iter((1..=50).map(get)) {
+        assert!(read.wait().unwrap().unwrap().value == value);
+    }
+}
