@@ -18,7 +18,7 @@ use crate::Outcome;
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub fn drain(target: &Target, timeout: Option<Duration>) -> Outcome<()> {
-    let answer = ask(&target.directory, Request::Drain(timeout.unwrap_or(DRAIN_TIMEOUT)))?;
+    let answer = ask(&target.via, Request::Drain(timeout.unwrap_or(DRAIN_TIMEOUT)))?;
     match target.json {
         true => println!("{answer}"),
         false => println!("the node is drained: it leads no group that has another voter"),
@@ -27,7 +27,7 @@ pub fn drain(target: &Target, timeout: Option<Duration>) -> Outcome<()> {
 }
 
 pub fn undrain(target: &Target) -> Outcome<()> {
-    let answer = ask(&target.directory, Request::Undrain)?;
+    let answer = ask(&target.via, Request::Undrain)?;
     match target.json {
         true => println!("{answer}"),
         false => println!("the node may lead again"),
@@ -40,7 +40,7 @@ pub fn undrain(target: &Target) -> Outcome<()> {
 pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> {
     let (mut first, mut count, mut outdated) = (None, 0, Vec::new());
     let (mut seen, mut unseen) = (BTreeSet::new(), BTreeSet::new());
-    for group in each_group(&target.directory)? {
+    for group in each_group(&target.via)? {
         let group = group?;
         let (status, is_open) = (&group["status"], !members_of(&group).is_empty());
         let ids = if is_open { &mut seen } else { &mut unseen };
@@ -60,12 +60,12 @@ pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> 
     let steps = [Change::set_address(node, address)];
     outdated.sort_unstable();
     for (done, (_, group_id)) in outdated.iter().enumerate() {
-        submit(&target.directory, *group_id, &steps).inspect_err(|_| {
+        submit(&target.via, *group_id, &steps).inspect_err(|_| {
             let all = outdated.len();
             eprintln!("{done} of {all} groups were changed before group {group_id} failed: repeat the command");
         })?;
     }
-    let of_catalog = Catalog::find(&target.directory)?.map(|it| it.list()).transpose()?;
+    let of_catalog = Catalog::find(&target.via)?.map(|it| it.list()).transpose()?;
     let on_node = of_catalog.iter().flatten().filter(|group| is_on(group, node));
     unseen.extend(on_node.map(|group| group.group_id).filter(|id| !seen.contains(id)));
     if let Some(group_id) = unseen.first() {
@@ -99,7 +99,7 @@ struct Share {
 /// Prints one row for each node. The groups are read one by one, so their number does not matter.
 pub fn members(target: &Target) -> Outcome<()> {
     let (mut shares, mut groups, mut led) = (BTreeMap::<u64, Share>::new(), 0, 0);
-    for group in each_group(&target.directory)? {
+    for group in each_group(&target.via)? {
         let group = group?;
         groups += 1;
         led += u64::from(group["status"]["role"] == "leader");

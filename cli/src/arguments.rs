@@ -7,14 +7,16 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::catalog::CatalogCommand;
+use crate::keys::ClientKey;
 use crate::restore::Restore;
 use crate::store::StoreCommand;
+use crate::via::Via;
 
 /// Inspects and repairs libraft nodes, and benchmarks a host.
 ///
 /// Most commands connect to a running node: specify its data directory with --directory after the
-/// command, or once with the variable LIBRAFT_DIRECTORY. Any node of a group will do. Changes are
-/// forwarded to the leader.
+/// command, or once with the variable LIBRAFT_DIRECTORY. From another host, use --endpoints. Any
+/// node of a group will do. Changes are forwarded to the leader.
 #[derive(Parser)]
 #[command(name = "raftctl", version, infer_subcommands = true)]
 #[command(after_help = "Examples:
@@ -38,9 +40,8 @@ pub struct Arguments {
 /// A running node.
 #[derive(Args, Clone)]
 pub struct Target {
-    /// The data directory of the node
-    #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
-    pub directory: PathBuf,
+    #[command(flatten)]
+    pub via: Via,
     /// Print machine-readable JSON
     #[arg(long)]
     pub json: bool,
@@ -323,6 +324,7 @@ pub enum Command {
     },
     /// Generate a new secret for the nodes of a cluster, for the option `cluster_key`
     ClusterKey,
+    ClientKey(ClientKey),
     /// Benchmark three replicas on this host, and compare with its disk and network without Raft
     #[command(after_help = "Examples:
   raftctl bench --sizes 16 --in-flight 1 --modes callback    one row

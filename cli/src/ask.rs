@@ -1,7 +1,6 @@
 //! Sends requests to a running node.
 
 use std::fmt;
-use std::path::Path;
 use std::sync::Arc;
 
 use libraft::control::{Answer, GroupCommand, Request, Session};
@@ -11,19 +10,20 @@ use serde_json::{json, Value};
 use crate::arguments::GroupTarget;
 use crate::status::groups;
 use crate::text::{listed, number, shown};
+use crate::via::Via;
 use crate::Outcome;
 
 /// Makes one request, and returns the content of its answer as JSON.
-pub fn ask(directory: &Path, request: Request) -> Outcome<Value> {
-    ask_in(&*session(directory)?, request)
+pub fn ask(via: &Via, request: Request) -> Outcome<Value> {
+    ask_in(&*session(via)?, request)
 }
 
-/// A command has one directory, and its threads share one connection for as long as that lasts.
-pub fn session(directory: &Path) -> Outcome<Arc<Session>> {
+/// A command asks one node, and its threads share one connection for as long as that lasts.
+pub fn session(via: &Via) -> Outcome<Arc<Session>> {
     static SESSION: Mutex<Option<Arc<Session>>> = Mutex::new(None);
     match &mut *SESSION.lock() {
         Some(session) if !session.has_ended() => Ok(session.clone()),
-        ended => Ok(ended.insert(Arc::new(Session::open(directory)?)).clone()),
+        ended => Ok(ended.insert(Arc::new(via.session()?)).clone()),
     }
 }
 
@@ -40,8 +40,8 @@ pub fn ask_in(session: &Session, request: Request) -> Outcome<Value> {
 }
 
 /// Has the leader of a group execute a command.
-pub fn ask_leader(directory: &Path, group_id: u64, command: GroupCommand) -> Outcome<Value> {
-    ask(directory, Request::ToLeader(group_id, command))
+pub fn ask_leader(via: &Via, group_id: u64, command: GroupCommand) -> Outcome<Value> {
+    ask(via, Request::ToLeader(group_id, command))
 }
 
 /// The name and the content of a value of an enum.
@@ -51,20 +51,20 @@ pub fn variant(value: Value) -> (Value, Value) {
 }
 
 /// The node and its health, with all of its groups.
-pub fn whole_status(directory: &Path) -> Outcome<Value> {
-    let mut status = ask(directory, Request::Node)?;
-    status["groups"] = each_group(directory)?.collect::<Outcome<_>>()?;
+pub fn whole_status(via: &Via) -> Outcome<Value> {
+    let mut status = ask(via, Request::Node)?;
+    status["groups"] = each_group(via)?.collect::<Outcome<_>>()?;
     Ok(status)
 }
 
 /// The same, with at most 16 groups.
-pub fn summary(directory: &Path) -> Outcome<Value> {
-    ask(directory, Request::Summary)
+pub fn summary(via: &Via) -> Outcome<Value> {
+    ask(via, Request::Summary)
 }
 
 /// All groups of the node. Only one page of them is held at a time.
-pub fn each_group(directory: &Path) -> Outcome<impl Iterator<Item = Outcome<Value>>> {
-    let (session, mut after) = (session(directory)?, None);
+pub fn each_group(via: &Via) -> Outcome<impl Iterator<Item = Outcome<Value>>> {
+    let (session, mut after) = (session(via)?, None);
     let mut page = Vec::new().into_iter();
     Ok(std::iter::from_fn(move || {
         if page.len() == 0 {
@@ -84,8 +84,8 @@ pub fn group_count(status: &Value) -> u64 {
     status["counts"]["groups"].as_u64().unwrap_or(groups(status).len() as u64)
 }
 
-pub fn runs_several_groups(directory: &Path) -> Outcome<bool> {
-    Ok(group_count(&summary(directory)?) > 1)
+pub fn runs_several_groups(via: &Via) -> Outcome<bool> {
+    Ok(group_count(&summary(via)?) > 1)
 }
 
 /// The error of a request. Other members supply parts of its message.
@@ -121,7 +121,7 @@ pub fn group_id(target: &GroupTarget) -> Outcome<u64> {
     if let Some(group_id) = target.group {
         return Ok(group_id);
     }
-    let status = summary(&target.target.directory)?;
+    let status = summary(&target.target.via)?;
     let ids: Vec<u64> =
         groups(&status).iter().map(|group| number(&group["status"]["group_id"])).collect();
     let several = match (group_count(&status), &ids[..]) {

@@ -21,7 +21,7 @@ use crate::Outcome;
 const CONCURRENCY: usize = 4;
 
 pub fn snapshot(group: &GroupTarget) -> Outcome<()> {
-    let taken = ask(&group.target.directory, Request::Snapshot(group_id(group)?))?;
+    let taken = ask(&group.target.via, Request::Snapshot(group_id(group)?))?;
     match group.target.json {
         true => println!("{taken}"),
         false => println!("the state at index {} is saved", taken["index"]),
@@ -32,7 +32,7 @@ pub fn snapshot(group: &GroupTarget) -> Outcome<()> {
 pub fn one(group: &GroupTarget, archive: Option<&Path>) -> Outcome<()> {
     let directory = archive.map(absolute).transpose()?;
     let request = Request::Backup { group_id: group_id(group)?, directory };
-    let backup = back_up(&*session(&group.target.directory)?, request).map_err(NodeError)?;
+    let backup = back_up(&*session(&group.target.via)?, request).map_err(NodeError)?;
     match group.target.json {
         true => println!("{}", json_of(&backup)),
         false => println!("{}\nits name is {}", describe(&backup), shown(&backup.name)),
@@ -43,7 +43,7 @@ pub fn one(group: &GroupTarget, archive: Option<&Path>) -> Outcome<()> {
 /// One group that fails does not keep the others from their backups. A node that does not answer
 /// fails the command too, since it may run groups that no other knows of.
 pub fn all(target: &Target, archive: Option<&Path>) -> Outcome<()> {
-    let (session, directory) = (session(&target.directory)?, archive.map(absolute).transpose()?);
+    let (session, directory) = (session(&target.via)?, archive.map(absolute).transpose()?);
     let Survey { replicas, silent } = survey(&session)?;
     let requests = requests(target, replicas, directory)?;
     let (waiting, results) = (Mutex::new(requests.into_iter()), Mutex::new(BTreeMap::new()));
@@ -90,7 +90,7 @@ fn requests(
     mut replicas: Vec<Replica>,
     directory: Option<String>,
 ) -> Outcome<BTreeMap<u64, libraft::Result<Request>>> {
-    let catalog = Catalog::find(&target.directory)?;
+    let catalog = Catalog::find(&target.via)?;
     let recorded = catalog.as_ref().map(Catalog::list).transpose()?.unwrap_or_default();
     let unreachable = || Err(Error::rejected(Code::Unreachable, "no node that answers runs it"));
     let mut requests: BTreeMap<_, _> =

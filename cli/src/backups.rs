@@ -2,7 +2,7 @@
 //! of a running node.
 
 use std::io::{IsTerminal, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
@@ -17,6 +17,7 @@ use crate::backup::unexpected;
 use crate::catalog::Catalog;
 use crate::failure::Verdict;
 use crate::text::{confirm, escaped, explain, print_table, shown, size, utc};
+use crate::via::Via;
 use crate::Outcome;
 
 #[derive(Subcommand)]
@@ -44,6 +45,9 @@ pub struct ArchiveTarget {
     /// The data directory of that node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
     directory: Option<PathBuf>,
+    /// Instead, the addresses of nodes, as for `status`
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    endpoints: Vec<String>,
     /// Whose `backup_to`, if the node runs several groups and no catalog; `list` shows only these
     #[arg(short, long, value_name = "ID")]
     group: Option<u64>,
@@ -70,13 +74,18 @@ impl ArchiveTarget {
                     Err(format!("{path} is not an archive: its folder `backups`: {error}").into())
                 }
             },
-            (None, Some(directory)) => Ok(Box::new(NodeArchive::of(directory, self.group)?)),
-            (None, None) => Err("name an archive, or a running node with --directory".into()),
+            (None, None) if self.endpoints.is_empty() => {
+                Err("name an archive, or a running node with --directory".into())
+            }
+            (None, directory) => {
+                let via = Via { directory: directory.clone(), endpoints: self.endpoints.clone() };
+                Ok(Box::new(NodeArchive::of(&via, self.group)?))
+            }
         }
     }
 }
 
-/// The `backup_to` of a running node, which raftctl reaches through the control socket.
+/// The `backup_to` of a running node, which raftctl reaches through a control connection.
 pub struct NodeArchive {
     session: Arc<Session>,
     group_id: Option<u64>,
@@ -84,13 +93,13 @@ pub struct NodeArchive {
 
 impl NodeArchive {
     /// That of a group. If the node does not run it, or none is named, that of its catalog.
-    pub fn of(directory: &Path, group: Option<u64>) -> Outcome<NodeArchive> {
-        let target = Target { directory: directory.to_path_buf(), json: false };
-        let group_id = match Catalog::find(directory)? {
+    pub fn of(via: &Via, group: Option<u64>) -> Outcome<NodeArchive> {
+        let target = Target { via: via.clone(), json: false };
+        let group_id = match Catalog::find(via)? {
             Some(_) => group,
             None => Some(group_id(&GroupTarget { target, group })?),
         };
-        Ok(NodeArchive { session: session(directory)?, group_id })
+        Ok(NodeArchive { session: session(via)?, group_id })
     }
 
     fn ask(&self, call: ArchiveCall) -> libraft::Result<Answer> {

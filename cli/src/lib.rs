@@ -25,6 +25,7 @@ mod catalog;
 mod disk;
 mod failure;
 mod help;
+mod keys;
 mod members;
 mod metrics;
 mod os;
@@ -38,6 +39,7 @@ mod store;
 mod text;
 mod timeout;
 mod top;
+mod via;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
@@ -124,6 +126,7 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::ForgetGroup { target, group, force } => stopped::forget(&target, group, force),
         Command::LiftMark { target, force } => stopped::lift_mark(&target, force),
         Command::CheckDisk { directory, json } => disk::check(&directory, json),
+        Command::ClientKey(arguments) => keys::derive(&arguments),
         Command::ClusterKey => {
             println!("{}", libraft::generate_cluster_key()?);
             Ok(())

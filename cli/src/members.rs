@@ -2,7 +2,6 @@
 
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
-use std::path::Path;
 use std::time::Duration;
 
 use libraft::control::{GroupCommand, Request};
@@ -14,13 +13,14 @@ use crate::arguments::GroupTarget;
 use crate::ask::{ask, ask_leader, group_id, runs_several_groups};
 use crate::catalog::Catalog;
 use crate::text::{confirm, explain, number, print_table, size, text};
+use crate::via::Via;
 use crate::Outcome;
 
 /// How long `set-address` tries to connect to the new address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub fn show(group: &GroupTarget) -> Outcome<()> {
-    if group.group.is_none() && runs_several_groups(&group.target.directory)? {
+    if group.group.is_none() && runs_several_groups(&group.target.via)? {
         return all_groups::members(&group.target);
     }
     let found = of_group(group)?;
@@ -32,7 +32,7 @@ pub fn show(group: &GroupTarget) -> Outcome<()> {
 }
 
 pub fn of_group(group: &GroupTarget) -> Outcome<Value> {
-    ask_leader(&group.target.directory, group_id(group)?, GroupCommand::View)
+    ask_leader(&group.target.via, group_id(group)?, GroupCommand::View)
 }
 
 pub fn members_of(group: &Value) -> &[Value] {
@@ -174,8 +174,8 @@ pub fn pending_upgrades(group: &Value) -> Vec<String> {
 }
 
 /// Makes a membership change, and waits until it is in effect.
-pub fn submit(directory: &Path, group_id: u64, steps: &[Change]) -> Outcome<Value> {
-    ask(directory, Request::Change { group_id, steps: steps.to_vec() })
+pub fn submit(via: &Via, group_id: u64, steps: &[Change]) -> Outcome<Value> {
+    ask(via, Request::Change { group_id, steps: steps.to_vec() })
 }
 
 /// The incarnation of a member in an answer.
@@ -184,7 +184,7 @@ pub fn incarnation_of(member: &Value) -> Uuid {
 }
 
 fn change(group: &GroupTarget, steps: &[Change], done: &str) -> Outcome<()> {
-    let changed = submit(&group.target.directory, group_id(group)?, steps)?;
+    let changed = submit(&group.target.via, group_id(group)?, steps)?;
     match group.target.json {
         true => println!("{changed}"),
         false => println!("{done}, since index {}", changed["index"]),
@@ -278,9 +278,9 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<
 }
 
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
-    let directory = &group.target.directory;
-    let is_for_all = group.group.is_none()
-        && (runs_several_groups(directory)? || Catalog::find(directory)?.is_some());
+    let via = &group.target.via;
+    let is_for_all =
+        group.group.is_none() && (runs_several_groups(via)? || Catalog::find(via)?.is_some());
     let found = if is_for_all {
         all_groups::set_address(&group.target, node, address)?
     } else {
@@ -311,7 +311,7 @@ fn connect(address: &str) -> io::Result<()> {
 
 pub fn transfer(group: &GroupTarget, node: u64) -> Outcome<()> {
     let group_id = group_id(group)?;
-    ask_leader(&group.target.directory, group_id, GroupCommand::Transfer(node))?;
+    ask_leader(&group.target.via, group_id, GroupCommand::Transfer(node))?;
     match group.target.json {
         true => println!("{{}}"),
         false => println!("node {node} leads group {group_id}"),
@@ -329,7 +329,7 @@ pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> Outcome<()> {
             return Err("nothing was changed".into());
         }
     }
-    let skipped = ask_leader(&group.target.directory, group_id, GroupCommand::Skip(index))?;
+    let skipped = ask_leader(&group.target.via, group_id, GroupCommand::Skip(index))?;
     match group.target.json {
         true => println!("{skipped}"),
         false => println!("group {group_id} skips entry {index}: start the programs again"),

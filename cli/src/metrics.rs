@@ -1,13 +1,13 @@
 //! The metrics of a node as numbers, so that `status` and `top` show what a dashboard would.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Instant;
 
 use libraft::control::Request;
 
 use crate::ask::ask;
 use crate::text::text;
+use crate::via::Via;
 use crate::Outcome;
 
 /// The values of all series at one moment.
@@ -18,8 +18,8 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    pub fn of(directory: &Path) -> Outcome<Metrics> {
-        Ok(Metrics::parse(text(&ask(directory, Request::Metrics)?)))
+    pub fn of(via: &Via) -> Outcome<Metrics> {
+        Ok(Metrics::parse(text(&ask(via, Request::Metrics)?)))
     }
 
     pub fn parse(text: &str) -> Metrics {

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::ops::ControlFlow;
-use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -20,6 +19,7 @@ use crate::ask::{ask_leader, each_group, runs_several_groups, NodeError};
 use crate::catalog::{is_on, Catalog};
 use crate::members::{self, has_voters_place, incarnation_of, members_of, replacement, submit};
 use crate::text::{number, some_of, text};
+use crate::via::Via;
 use crate::{batch, Outcome};
 
 /// How long a node may take to delete its next replica, or to answer its leader.
@@ -38,8 +38,7 @@ pub fn run(arguments: &Replacement) -> Outcome<()> {
     if named.is_some() {
         return in_one_group();
     }
-    let catalog = match (runs_several_groups(&target.directory)?, Catalog::find(&target.directory))
-    {
+    let catalog = match (runs_several_groups(&target.via)?, Catalog::find(&target.via)) {
         (_, Ok(Some(catalog))) => Some((catalog.id_and_evictions()?.0, catalog)),
         (true, Ok(None)) => None,
         (false, Ok(None)) => return in_one_group(),
@@ -63,7 +62,7 @@ pub fn run(arguments: &Replacement) -> Outcome<()> {
 }
 
 struct Plan<'a> {
-    directory: &'a Path,
+    via: &'a Via,
     old: u64,
     new: u64,
     address: String,
@@ -77,13 +76,12 @@ struct Plan<'a> {
 impl<'a> Plan<'a> {
     /// `catalog` comes with the id of its own group.
     fn make(arguments: &'a Replacement, catalog: Option<&(u64, Catalog)>) -> Outcome<Plan<'a>> {
-        let (old, new, directory) =
-            (arguments.old, arguments.new, &arguments.group.target.directory);
+        let (old, new, via) = (arguments.old, arguments.new, &arguments.group.target.via);
         let (mut address, mut changes_catalog) = (arguments.address.clone(), false);
         let (mut plain_groups, mut with_both, mut has_replicas) = (Vec::new(), Vec::new(), false);
         let have_votes = |group: &Value| old != new && votes(group, old) && votes(group, new);
         if let Some((catalog_id, catalog)) = catalog {
-            let (groups, own) = (catalog.list()?, view(directory, *catalog_id)?);
+            let (groups, own) = (catalog.list()?, view(via, *catalog_id)?);
             let known = || member(&own, new).map(|it| text(&it["address"]).to_string());
             (address, changes_catalog) = (address.or_else(known), member(&own, old).is_some());
             has_replicas = old != new && groups.iter().any(|group| is_on(group, old));
@@ -94,7 +92,7 @@ impl<'a> Plan<'a> {
             with_both.extend(groups.iter().filter(has_both).map(|group| group.group_id));
         }
         let address = address.ok_or(NEEDS_ADDRESS)?;
-        for group in each_group(directory)? {
+        for group in each_group(via)? {
             let group = group?;
             let group_id = number(&group["status"]["group_id"]);
             if number(&group["generation"]) != 0 || catalog.is_some_and(|(id, _)| *id == group_id) {
@@ -132,7 +130,7 @@ impl<'a> Plan<'a> {
             .into());
         }
         let concurrency = arguments.concurrency.into();
-        Ok(Plan { directory, old, new, address, concurrency, plain_groups, changes_catalog })
+        Ok(Plan { via, old, new, address, concurrency, plain_groups, changes_catalog })
     }
 
     /// Returns the number of groups that have the new node now, beside the catalog.
@@ -171,7 +169,7 @@ impl<'a> Plan<'a> {
     }
 
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
-        let Plan { directory, old, new, .. } = *self;
+        let Plan { via, old, new, .. } = *self;
         let join = |own: &Value| {
             let add = || Change::add_learner(new, &self.address);
             Ok(member(own, new).is_none().then(add).into_iter().collect())
@@ -198,7 +196,7 @@ impl<'a> Plan<'a> {
                 |it: &CatalogGroup| it.leaving.contains(&old) && !it.members.contains(&new);
             moved += groups.iter().filter(|group| !goes_elsewhere(group)).count();
         }
-        wait_for_deletions(catalog, &view(directory, catalog_id)?, old)?;
+        wait_for_deletions(catalog, &view(via, catalog_id)?, old)?;
         Ok(moved)
     }
 
@@ -237,11 +235,11 @@ impl<'a> Plan<'a> {
     fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Change>>) -> Outcome<()> {
         let mut first_failed_at = None;
         loop {
-            let steps = plan(&view(self.directory, group_id)?)?;
+            let steps = plan(&view(self.via, group_id)?)?;
             if steps.is_empty() {
                 return Ok(());
             }
-            let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(()) };
+            let Err(error) = submit(self.via, group_id, &steps) else { return Ok(()) };
             let failed_at = *first_failed_at.get_or_insert(Instant::now());
             // A node cannot replace the member that it is. Either it is back already, or it has
             // forgotten the group, which its leader is about to notice.
@@ -259,7 +257,7 @@ impl<'a> Plan<'a> {
 
     /// Whether the new node has one member, from which the leader has heard since `time`.
     fn has_answered_since(&self, group_id: u64, time: Instant) -> Outcome<bool> {
-        let (age_ms, group) = (time.elapsed().as_millis(), view(self.directory, group_id)?);
+        let (age_ms, group) = (time.elapsed().as_millis(), view(self.via, group_id)?);
         let of_node: Vec<_> =
             members_of(&group).iter().filter(|it| it["node_id"] == self.new).collect();
         let [member] = of_node[..] else { return Ok(false) };
@@ -324,8 +322,8 @@ pub fn wait_for_deletions(catalog: &Catalog, own: &Value, node_id: u64) -> Outco
 }
 
 /// A group as its leader sees it.
-pub fn view(directory: &Path, group_id: u64) -> Outcome<Value> {
-    ask_leader(directory, group_id, GroupCommand::View)
+pub fn view(via: &Via, group_id: u64) -> Outcome<Value> {
+    ask_leader(via, group_id, GroupCommand::View)
 }
 
 pub fn member(group: &Value, node_id: u64) -> Option<&Value> {

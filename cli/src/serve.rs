@@ -11,10 +11,10 @@ use libraft::{Credentials, DirectoryStorage, GroupOptions, InitialMember, NodeOp
 use libraft::{ProblemKind, Store};
 use libraft_shared::{Argument, Language, Options, Value};
 
+use crate::keys::{ClusterKeys, KEY_VARIABLE};
 use crate::os::Signals;
 use crate::{utc, Outcome};
 
-const KEY_VARIABLE: &str = "LIBRAFT_CLUSTER_KEY";
 /// How often it looks for a signal, and at the health of the node.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// A member outlives the terminal that has started it.
@@ -55,9 +55,8 @@ pub struct Serve {
     /// The address that other nodes connect to, if it differs from --listen-address
     #[arg(long, value_name = "ADDRESS", requires = "listen_address")]
     advertised_address: Option<String>,
-    /// A file with the key of the cluster, or with several during a rotation
-    #[arg(long, value_name = "FILE")]
-    cluster_key_file: Option<PathBuf>,
+    #[command(flatten)]
+    cluster_keys: ClusterKeys,
     /// The archive for scheduled backups, and for a restore
     #[arg(long, value_name = "DIR")]
     backup_to: Option<PathBuf>,
@@ -120,7 +119,7 @@ impl Serve {
             node.listen_address.clone_from(address);
         }
         node.advertised_address = self.advertised_address.clone().unwrap_or_default();
-        if let Some(keys) = self.cluster_keys()? {
+        if let Some(keys) = self.cluster_keys.read()? {
             node = node.with_credentials(Credentials::ClusterKey(keys));
         }
         let mut group = GroupOptions::new(self.group);
@@ -140,14 +139,6 @@ impl Serve {
             }?;
         }
         Ok((node, group))
-    }
-
-    fn cluster_keys(&self) -> Outcome<Option<String>> {
-        let Some(path) = &self.cluster_key_file else {
-            return Ok(std::env::var(KEY_VARIABLE).ok().filter(|keys| !keys.is_empty()));
-        };
-        let failed = |error| format!("cannot read {}: {error}", path.display());
-        Ok(Some(std::fs::read_to_string(path).map_err(failed)?))
     }
 }
 

@@ -13,6 +13,7 @@ use crate::ask::{ask, ask_in, ask_leader, group_count, session, summary, variant
 use crate::members;
 use crate::metrics::Metrics;
 use crate::text::{age, number, print_table, size, text, utc};
+use crate::via::Via;
 use crate::Outcome;
 
 /// The total time limit for querying leaders. A node may have thousands of groups.
@@ -26,19 +27,19 @@ const STORES_MAX: usize = 16;
 
 fn status_of(target: &Target, all: bool) -> Outcome<Value> {
     match all {
-        true => whole_status(&target.directory),
-        false => summary(&target.directory),
+        true => whole_status(&target.via),
+        false => summary(&target.via),
     }
 }
 
 pub fn show(target: &Target, all: bool) -> Outcome<()> {
     let mut status = status_of(target, all || target.json)?;
-    status["stores"] = stores(&Metrics::of(&target.directory)?);
+    status["stores"] = stores(&Metrics::of(&target.via)?);
     if target.json {
         println!("{status}");
         return Ok(());
     }
-    let views: Vec<Value> = leader_views(&target.directory, groups(&status)).collect();
+    let views: Vec<Value> = leader_views(&target.via, groups(&status)).collect();
     print(&status, &views, all);
     for group in &views {
         for line in members::remarks(group) {
@@ -51,7 +52,7 @@ pub fn show(target: &Target, all: bool) -> Outcome<()> {
 /// The groups as seen by their leaders, which alone know the state of the members. A group whose
 /// leader is unknown, or is not queried in time, is left unchanged.
 pub fn leader_views<'a>(
-    directory: &'a Path,
+    via: &'a Via,
     groups: impl IntoIterator<Item = &'a Value> + 'a,
 ) -> impl Iterator<Item = Value> + 'a {
     let begun = Instant::now();
@@ -59,7 +60,7 @@ pub fn leader_views<'a>(
         let status = &group["status"];
         let is_led_elsewhere = status["role"] != "leader" && !status["leader"].is_null();
         let asked = (is_led_elsewhere && begun.elapsed() < LEADERS_TIME_MAX)
-            .then(|| ask_leader(directory, number(&status["group_id"]), GroupCommand::View));
+            .then(|| ask_leader(via, number(&status["group_id"]), GroupCommand::View));
         asked.and_then(Result::ok).unwrap_or_else(|| group.clone())
     })
 }
@@ -287,12 +288,12 @@ pub fn ready(target: &Target) -> Outcome<ExitCode> {
 
 /// Prints which groups need the node, and why. The exit code is 0 if none does.
 pub fn can_stop(target: &Target, all: bool) -> Outcome<ExitCode> {
-    ask(&target.directory, Request::Refresh)?;
+    ask(&target.via, Request::Refresh)?;
     let status = status_of(target, all)?;
     let can_stop = status["health"]["can_stop"] == true;
     let listed = status["needing"].as_array().map_or(groups(&status), |needing| needing);
     let needing = listed.iter().filter(|group| group["status"]["can_stop"] == false);
-    let views = leader_views(&target.directory, needing.clone());
+    let views = leader_views(&target.via, needing.clone());
     let mut reasons: Vec<String> =
         needing.zip(views).map(|(own, view)| cannot_stop_reason(own, &view)).collect();
     if let more @ 1.. = number(&status["needing_count"]).saturating_sub(listed.len() as u64) {
@@ -342,7 +343,7 @@ fn cannot_stop_reason(own: &Value, group: &Value) -> String {
 }
 
 pub fn metrics(target: &Target) -> Outcome<()> {
-    let metrics = ask(&target.directory, Request::Metrics)?;
+    let metrics = ask(&target.via, Request::Metrics)?;
     match target.json {
         true => println!("{metrics}"),
         false => print!("{}", text(&metrics)),
@@ -351,7 +352,7 @@ pub fn metrics(target: &Target) -> Outcome<()> {
 }
 
 pub fn events(target: &Target, follow: bool) -> Outcome<()> {
-    let (session, mut after) = (session(&target.directory)?, 0);
+    let (session, mut after) = (session(&target.via)?, 0);
     loop {
         let mut events = ask_in(&session, Request::Events { after, wait: follow })?;
         for event in events.as_array_mut().into_iter().flatten() {

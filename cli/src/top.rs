@@ -34,12 +34,12 @@ const COLUMNS: [(&str, &str); 6] = [
 pub fn run(target: &Target, seconds: f64, times: u64, timeout: Option<Duration>) -> Outcome<()> {
     let pause = Duration::try_from_secs_f64(seconds)?;
     let start_timeout = || Timeout::start(timeout.unwrap_or(OF_QUESTIONS), NO_ANSWER);
-    let first = start_timeout().and_then(|_running| Metrics::of(&target.directory))?;
+    let first = start_timeout().and_then(|_running| Metrics::of(&target.via))?;
     let (mut earlier, mut shown) = (VecDeque::from([first]), 0);
     loop {
         thread::sleep(pause);
         let screen = start_timeout()?;
-        let now = Metrics::of(&target.directory)?;
+        let now = Metrics::of(&target.via)?;
         show(
             target,
             &Window { oldest: &earlier[0], last: &earlier[earlier.len() - 1], now: &now },
@@ -58,14 +58,14 @@ pub fn run(target: &Target, seconds: f64, times: u64, timeout: Option<Duration>)
 }
 
 fn show(target: &Target, window: &Window<'_>) -> Outcome<()> {
-    let directory = &target.directory;
-    let mut found = if target.json { whole_status(directory)? } else { summary(directory)? };
+    let via = &target.via;
+    let mut found = if target.json { whole_status(via)? } else { summary(via)? };
     (found["stores"], found["rates"]) = (status::stores(window.now), window.to_json());
     if target.json {
         println!("{found}");
         return Ok(());
     }
-    let views: Vec<Value> = status::leader_views(directory, status::groups(&found)).collect();
+    let views: Vec<Value> = status::leader_views(via, status::groups(&found)).collect();
     if std::io::stdout().is_terminal() {
         print!("{CLEAR}");
     }

@@ -123,6 +123,54 @@ fn it_is_the_third_voter_beside_two_programs_and_returns_when_it_was_emptied() {
 }
 
 #[test]
+fn another_host_runs_the_commands_that_its_key_allows() {
+    let (folder, key) = (Folder::new("endpoints"), libraft::generate_cluster_key().unwrap());
+    let [own, dead, new] = [(); 3].map(|()| Port::reserve().unwrap());
+    let served = folder.serve(&format!("--members 3={} -o clients_max=20", own.address), &key);
+    served.await_log("the member is ready");
+    let run = |words: &str, variable: &str, key: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+        command.args(words.split(' ')).env(variable, key).env("LIBRAFT_DIRECTORY", "elsewhere");
+        let output = command.output().unwrap();
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    };
+    let [reader, admin] = ["read", "admin"].map(|role| {
+        run(
+            &format!("client-key --cluster shop --name ops --role {role}"),
+            "LIBRAFT_CLUSTER_KEY",
+            &key,
+        )
+        .1
+    });
+    let expect = |words: &str, key: &str, code: i32, part: &str| {
+        let words = format!("{words} --endpoints {},{}", dead.address, own.address);
+        let (found, text) = run(&words, "LIBRAFT_CLIENT_KEY", key);
+        assert!(found == Some(code) && text.contains(part), "{words}: {found:?}: {text}");
+    };
+    expect("put a first", &admin, 0, "");
+    expect("put a second", &reader, 1, "needs the role write");
+    expect("get a", &reader, 0, "first");
+    expect("get b", &reader, 3, "");
+    expect("status", &reader, 0, "node 3");
+    expect("status", "", 1, "requires TLS");
+    expect("groups", &reader, 1, "no catalog runs");
+
+    // A group of one grows only without its list.
+    drop(served);
+    let served = folder.serve(&format!("--listen-address {} -o clients_max=20", own.address), &key);
+    served.await_log("the member is ready");
+    let mut node = folder.node(4).with_credentials(Credentials::ClusterKey(key.clone()));
+    node.listen_address = new.address.to_string();
+    let joining = Store::open(node, GroupOptions::new(1)).unwrap();
+    let add = format!("add 4 {}", new.address);
+    expect(&add, &reader, 1, "needs the role admin");
+    expect(&add, &admin, 0, "");
+    served.await_log("client ops (admin)");
+    assert!(joining.get("a").timeout(TIMEOUT).wait().unwrap().is_some());
+    joining.close().wait().unwrap();
+}
+
+#[test]
 fn it_takes_options_by_name_makes_backups_and_exits_when_its_node_fails() {
     let folder = Folder::new("options");
     fs::create_dir(folder.0.join("archive")).unwrap();
@@ -130,8 +178,7 @@ fn it_takes_options_by_name_makes_backups_and_exits_when_its_node_fails() {
     let arguments = format!("--members 3=127.0.0.1:0 --backup-to archive {options}");
     let mut served = folder.serve(&arguments, "");
     folder.attach().put("a", "1").timeout(TIMEOUT).wait().unwrap();
-    eventually(|| fs::read_dir(folder.0.join("archive")).unwrap().next().ok_or("no backup"))
-        .unwrap();
+    eventually(|| fs::metadata(folder.0.join("archive/backups/1")));
     fs::rename(folder.0.join("7"), folder.0.join("moved")).unwrap();
     fs::remove_dir_all(folder.0.join("moved")).unwrap();
     assert_eq!(served.code(), Some(1));

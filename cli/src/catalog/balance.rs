@@ -16,7 +16,7 @@ use crate::text::{explain, print_table, some_of};
 use crate::{batch, Outcome};
 
 pub fn rebalance(Moving { target, concurrency }: &Moving) -> Outcome<()> {
-    let catalog = Catalog::connect(&target.directory)?;
+    let catalog = Catalog::connect(&target.via)?;
     let moved = carry_out(&catalog, catalog.standings()?, *concurrency)?;
     let groups = catalog.list()?;
     let mut rows = vec![["NODE", "REPLICAS", "STATE"].map(str::to_string).to_vec()];
@@ -39,7 +39,7 @@ pub fn rebalance(Moving { target, concurrency }: &Moving) -> Outcome<()> {
 }
 
 pub fn retire(Moving { target, concurrency }: &Moving, node_id: u64) -> Outcome<()> {
-    let catalog = Catalog::connect(&target.directory)?;
+    let catalog = Catalog::connect(&target.via)?;
     let is_member = catalog.standings()?.contains_key(&node_id);
     if is_member {
         catalog.call(&Request::Retire { node_id, is_retiring: true })?;
@@ -64,7 +64,7 @@ pub fn retire(Moving { target, concurrency }: &Moving, node_id: u64) -> Outcome<
 }
 
 pub fn cancel_retirement(target: &Target, node_id: u64) -> Outcome<()> {
-    Catalog::connect(&target.directory)?.call(&Request::Retire { node_id, is_retiring: false })?;
+    Catalog::connect(&target.via)?.call(&Request::Retire { node_id, is_retiring: false })?;
     match target.json {
         true => println!("{}", json!({ "moved": 0 })),
         false => println!("node {node_id} takes replicas again"),
@@ -127,7 +127,7 @@ fn carry_out(
 /// Removes a node from the catalog's own group. An available learner gets its vote, if any.
 fn leave(target: &Target, catalog: &Catalog, node_id: u64) -> Outcome<()> {
     let (catalog_id, _) = catalog.id_and_evictions()?;
-    let own = view(&target.directory, catalog_id)?;
+    let own = view(&target.via, catalog_id)?;
     wait_for_deletions(catalog, &own, node_id)?;
     let mut nodes = catalog.standings()?;
     nodes.retain(|node, it| {
@@ -135,7 +135,7 @@ fn leave(target: &Target, catalog: &Catalog, node_id: u64) -> Outcome<()> {
     });
     let heir = nodes.into_keys().next().filter(|_| votes(&own, node_id));
     let steps = heir.map(Change::promote).into_iter().chain([Change::remove(node_id)]);
-    submit(&target.directory, catalog_id, &Vec::from_iter(steps))?;
+    submit(&target.via, catalog_id, &Vec::from_iter(steps))?;
     match heir {
         Some(heir) => explain(target.json, &format!("node {heir} votes in the catalog now")),
         None if votes(&own, node_id) => explain(

@@ -1,13 +1,12 @@
 //! A connection to the catalog of a running node.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use libraft::catalog::{CatalogGroup, Fate, Request, Selection, Standing, HANDLER_NAME};
-use libraft::{Code, ControlClient, Scheduler};
+use libraft::{Code, ControlClient};
 
 use crate::ask::NodeError;
-use crate::timeout::OF_QUESTIONS;
+use crate::via::Via;
 use crate::Outcome;
 
 /// Any number of threads may make calls at once.
@@ -16,8 +15,8 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    pub fn connect(directory: &Path) -> Outcome<Catalog> {
-        Catalog::find(directory)?.ok_or_else(|| {
+    pub fn connect(via: &Via) -> Outcome<Catalog> {
+        Catalog::find(via)?.ok_or_else(|| {
             "no catalog runs on this node: its program starts the groups itself. `raftctl status` \
              lists them, and `add`, `remove` and `replace` change their members"
                 .into()
@@ -25,8 +24,8 @@ impl Catalog {
     }
 
     /// `None` if the node runs no catalog.
-    pub fn find(directory: &Path) -> Outcome<Option<Catalog>> {
-        match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
+    pub fn find(via: &Via) -> Outcome<Option<Catalog>> {
+        match via.handler(HANDLER_NAME) {
             Ok(client) => Ok(Some(Catalog { client })),
             Err(error) if error.code == Code::NotFound => Ok(None),
             Err(error) => Err(error.into()),

@@ -53,7 +53,7 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
 }
 
 fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
-    let mut groups = Catalog::connect(&target.directory)?.list()?;
+    let mut groups = Catalog::connect(&target.via)?.list()?;
     let total = groups.len();
     groups.retain(|group| node.is_none_or(|node| is_on(group, node)));
     groups.retain(|group| !(unsettled && group.settled));
@@ -85,7 +85,7 @@ fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
 }
 
 fn list_evicted(target: &Target, node: Option<u64>) -> Outcome<()> {
-    let mut replicas = Catalog::connect(&target.directory)?.call(&Request::ListEvicted)?;
+    let mut replicas = Catalog::connect(&target.via)?.call(&Request::ListEvicted)?;
     replicas.retain(|replica| node.is_none_or(|node| is_on(replica, node)));
     if target.json {
         let json_of = |CatalogGroup { group_id, generation, leaving, .. }: &CatalogGroup| {
@@ -118,7 +118,7 @@ pub fn is_on(group: &CatalogGroup, node: u64) -> bool {
 
 /// Makes a call that ends when its group has settled.
 fn place(target: &Target, request: &Request) -> Outcome<()> {
-    for group in Catalog::connect(&target.directory)?.call(request)? {
+    for group in Catalog::connect(&target.via)?.call(request)? {
         match target.json {
             true => println!("{}", json_of(&group)),
             false => println!("group {} has the voters {}", group.group_id, listed(&group.members)),
@@ -128,7 +128,7 @@ fn place(target: &Target, request: &Request) -> Outcome<()> {
 }
 
 fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
-    let catalog = Catalog::connect(&target.directory)?;
+    let catalog = Catalog::connect(&target.via)?;
     let Some(group) = catalog.list()?.into_iter().find(|it| it.group_id == group_id) else {
         // This fails, once an earlier deletion is complete.
         return catalog.call(&Request::Delete(group_id, 0)).map(drop);

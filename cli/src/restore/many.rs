@@ -43,13 +43,13 @@ struct Due {
 
 /// Restores all groups of the catalog, if there is one, and those that have not formed on this node.
 pub fn all(target: &Target, before_seconds: Option<u64>, yes: bool) -> Outcome<()> {
-    let catalog = Catalog::find(&target.directory)?;
+    let catalog = Catalog::find(&target.via)?;
     let mut plan = match &catalog {
         Some(catalog) => Plan::of(catalog, Selection::Newest { group_id: None, before_seconds })?,
         None => Plan::default(),
     };
     let catalog_id = catalog.as_ref().map(Catalog::id_and_evictions).transpose()?.map(|it| it.0);
-    for running in each_group(&target.directory)? {
+    for running in each_group(&target.via)? {
         let running = running?;
         let group_id = number(&running["status"]["group_id"]);
         if number(&running["generation"]) != 0 || Some(group_id) == catalog_id {
@@ -62,7 +62,7 @@ pub fn all(target: &Target, before_seconds: Option<u64>, yes: bool) -> Outcome<(
             continue;
         }
         let find = control::Request::Restorable { group_id, backup: None, before_seconds };
-        match ask(&target.directory, find) {
+        match ask(&target.via, find) {
             Ok(backup) => plan.due.push(Due::of_program(group_id, backup)),
             Err(error) => drop(plan.failures.insert(group_id, error.to_string())),
         }
@@ -72,12 +72,12 @@ pub fn all(target: &Target, before_seconds: Option<u64>, yes: bool) -> Outcome<(
 
 /// The catalog and the id, unless the target is a group that the program has started itself.
 pub fn in_catalog(group: &GroupTarget) -> Outcome<Option<(Catalog, u64)>> {
-    let directory = &group.target.directory;
-    let Some(catalog) = Catalog::find(directory)? else { return Ok(None) };
+    let via = &group.target.via;
+    let Some(catalog) = Catalog::find(via)? else { return Ok(None) };
     let group_id = group
         .group
         .ok_or("this node has a catalog: name a group with --group, or restore --all")?;
-    for running in each_group(directory)? {
+    for running in each_group(via)? {
         let running = running?;
         if running["status"]["group_id"] == group_id && number(&running["generation"]) == 0 {
             return Ok(None);

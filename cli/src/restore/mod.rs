@@ -50,7 +50,7 @@ pub fn restore(restore: &Restore) -> Outcome<()> {
     }
     let (target, group_id) = (&group.target, unformed_group(group)?);
     let find = Request::Restorable { group_id, backup: backup.clone(), before_seconds: *before };
-    let backup = ask(&target.directory, find)?;
+    let backup = ask(&target.via, find)?;
     let name = text(&backup["name"]);
     explain(target.json, &format!("Group {group_id} will begin with {name}:"));
     explain(target.json, &format!("{}. Whatever was written later is lost.", describe(&backup)));
@@ -86,7 +86,7 @@ pub fn start_empty(group: &GroupTarget, yes: bool) -> Outcome<()> {
 /// Spares the operator a confirmation. The node refuses a group that exists in any case.
 fn unformed_group(group: &GroupTarget) -> Outcome<u64> {
     let group_id = group_id(group)?;
-    let view = ask_leader(&group.target.directory, group_id, GroupCommand::View)?;
+    let view = ask_leader(&group.target.via, group_id, GroupCommand::View)?;
     match number(&view["status"]["term"]) {
         0 => Ok(group_id),
         _ => Err(format!("group {group_id} exists, and is left as it is").into()),
@@ -120,7 +120,7 @@ fn confirm_old_cluster_is_gone(target: &Target, yes: bool, word: &str) -> Outcom
 
 /// Gives the answer, and shows what the group waits for until it serves.
 fn begin(target: &Target, group_id: u64, backup: Option<String>) -> Outcome<()> {
-    let (session, (sender, result)) = (session(&target.directory)?, mpsc::channel());
+    let (session, (sender, result)) = (session(&target.via)?, mpsc::channel());
     let request = Request::Begin { group_id, backup };
     std::thread::Builder::new().spawn(move || drop(sender.send(session.ask(request))))?;
     let mut shown = String::new();
@@ -129,7 +129,7 @@ fn begin(target: &Target, group_id: u64, backup: Option<String>) -> Outcome<()> 
             Err(RecvTimeoutError::Timeout) => {}
             ended => return Ok(ended?.map(drop).map_err(NodeError)?),
         }
-        let node = ask(&target.directory, Request::Node)?;
+        let node = ask(&target.via, Request::Node)?;
         let mut problems = node["health"]["problems"].as_array().into_iter().flatten();
         let problem = problems.find(|problem| problem["group_id"] == group_id);
         if let Some(message) = problem.map(|it| text(&it["message"])).filter(|it| *it != shown) {

@@ -47,7 +47,7 @@ pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode
 }
 
 fn attach(group: &GroupTarget) -> Outcome<Store> {
-    Ok(Store::attach(&group.target.directory, group_id(group)?)?)
+    Ok(group.target.via.store(group_id(group)?)?)
 }
 
 fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {

@@ -92,7 +92,10 @@ fn other_version() -> Error {
 impl Agent {
     pub async fn serve(&self, request: &[u8], role: ClientRole) -> Result<Bytes> {
         let request = decode(request).ok_or_else(other_version)?;
-        if !matches!(request, Request::Own | Request::List | Request::ListEvicted) {
+        if !matches!(
+            request,
+            Request::Own | Request::List | Request::ListEvicted | Request::Standings
+        ) {
             role.check(ClientRole::Admin)?;
         }
         let groups = match request {

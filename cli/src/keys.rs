@@ -1,0 +1,61 @@
+//! Reads the cluster key, and derives the keys of clients from it.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use libraft::ClientRole;
+
+use crate::Outcome;
+
+pub const KEY_VARIABLE: &str = "LIBRAFT_CLUSTER_KEY";
+
+/// A command line never has the key, since other users can read it.
+#[derive(Args)]
+pub struct ClusterKeys {
+    /// A file with the key of the cluster, or with several during a rotation
+    #[arg(long, value_name = "FILE")]
+    cluster_key_file: Option<PathBuf>,
+}
+
+impl ClusterKeys {
+    pub fn read(&self) -> Outcome<Option<String>> {
+        let Some(path) = &self.cluster_key_file else {
+            return Ok(std::env::var(KEY_VARIABLE).ok().filter(|keys| !keys.is_empty()));
+        };
+        let failed = |error| format!("cannot read {}: {error}", path.display());
+        Ok(Some(std::fs::read_to_string(path).map_err(failed)?))
+    }
+}
+
+/// Derive the key of a client from the cluster key
+///
+/// The result is a secret, but gives only its role, until it expires. The cluster key comes from
+/// --cluster-key-file, or else from the variable LIBRAFT_CLUSTER_KEY.
+#[derive(Args)]
+#[command(after_help = "Example:
+  raftctl client-key --cluster shop --name web --role write --days 90 > web.key")]
+pub struct ClientKey {
+    /// The name of the cluster
+    #[arg(long, value_name = "NAME")]
+    cluster: String,
+    /// The client's name in the logs of the nodes
+    #[arg(long)]
+    name: String,
+    /// read, write or admin
+    #[arg(long)]
+    role: ClientRole,
+    /// For how long the key is valid
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..))]
+    days: u32,
+    #[command(flatten)]
+    cluster_keys: ClusterKeys,
+}
+
+pub fn derive(ClientKey { cluster, name, role, days, cluster_keys }: &ClientKey) -> Outcome<()> {
+    let missing = || format!("give the cluster key in {KEY_VARIABLE}, or with --cluster-key-file");
+    let cluster_key = cluster_keys.read()?.ok_or_else(missing)?;
+    let valid_for = Duration::from_secs(u64::from(*days) * 86_400);
+    println!("{}", libraft::generate_client_key(&cluster_key, cluster, name, *role, valid_for)?);
+    Ok(())
+}
