@@ -54,11 +54,13 @@ export class Store extends StoreCalls implements AsyncDisposable {
 
   /**
    * Uses a store of other hosts, as a client: without a directory, and without a vote. `addresses`
-   * are those of some members, whose nodes need `clientsMax`. The client learns the others, and goes
-   * to another one when its own dies, hangs or has no leader. Watches, leases and locks continue.
+   * are those of some members, whose nodes need `clientsMax`. The client learns the others, and
+   * goes to another one when its own dies, hangs or has no leader. Watches, leases and locks
+   * continue there.
    *
    * `clientKey` is from `raftctl client-key`, or the path of a file that has it. `groupId` is 1 by
-   * default. Fails with `UNREACHABLE`, `GROUP_NOT_FOUND`, `PERMISSION_DENIED` or `HANDSHAKE_REFUSED`.
+   * default. Fails with `UNREACHABLE`, `GROUP_NOT_FOUND`, `PERMISSION_DENIED` or
+   * `HANDSHAKE_REFUSED`.
    */
   static connect(
     addresses: readonly string[],

@@ -41,7 +41,8 @@ struct Due {
     data: String,
 }
 
-/// Restores all groups of the catalog, if there is one, and those that have not formed on this node.
+/// Restores all groups of the catalog, if there is one, and those of this node that have not
+/// formed.
 pub fn all(target: &Target, before_seconds: Option<u64>, yes: bool) -> Outcome<()> {
     let catalog = Catalog::find(&target.via)?;
     let mut plan = match &catalog {

@@ -1,7 +1,7 @@
 //! The certificates that are issued with the cluster key.
 //!
-//! Each is a minimal X.509 certificate: an Ed25519 key, and one URI name. It is no authority, and so
-//! can issue no other. That of a node never expires, so that it does not depend on clocks.
+//! Each is a minimal X.509 certificate: an Ed25519 key, and one URI name. It is no authority, and
+//! so can issue no other. That of a node never expires, so that it does not depend on clocks.
 
 use ring::signature::Ed25519KeyPair;
 use rustls::pki_types::{CertificateDer, Der, TrustAnchor};

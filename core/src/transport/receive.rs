@@ -1,7 +1,6 @@
 //! Reading from connections: rounds of bounded size, frames, and both sides of the handshake.
 
 use std::io;
-use std::net::SocketAddr;
 
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
@@ -65,7 +64,7 @@ impl Transport {
             Next::Close(why) => self.close(slot, why, inbound),
             Next::HandOver(peer, intent) => self.hand_over(slot, peer, intent, inbound),
             Next::HandOverClient(client) => {
-                if let Some((_, _, Ok(stream))) = self.take_stream(slot) {
+                if let Some(Ok(stream)) = self.remove(slot).map(|it| self.stream_of(*it)) {
                     inbound.push(Inbound::Client { client, stream });
                 }
             }
@@ -637,8 +636,9 @@ impl Transport {
         intent: Intent,
         inbound: &mut Vec<Inbound>,
     ) {
-        let Some((phase, remote, stream)) = self.take_stream(slot) else { return };
-        match (phase, stream) {
+        let Some(connection) = self.remove(slot) else { return };
+        let remote = connection.remote;
+        match (connection.phase, self.stream_of(*connection)) {
             (Phase::AwaitingAnswer { dial, .. }, Ok(stream)) => {
                 self.finish_request(dial, (stream, peer));
             }
@@ -653,16 +653,15 @@ impl Transport {
         }
     }
 
-    fn take_stream(
-        &mut self,
-        slot: usize,
-    ) -> Option<(Phase, SocketAddr, io::Result<Box<dyn Stream>>)> {
-        let Connection { socket, session, remote, phase, .. } = *self.remove(slot)?;
+    fn stream_of(
+        &self,
+        Connection { socket, session, .. }: Connection,
+    ) -> io::Result<Box<dyn Stream>> {
         let secure = |stream| match session.zip(self.options.security.as_ref()) {
             Some((session, security)) => Box::new(TlsStream::new(stream, *session, security)),
             None => stream,
         };
-        Some((phase, remote, socket.into_stream().map(secure)))
+        socket.into_stream().map(secure)
     }
 }
 

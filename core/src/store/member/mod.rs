@@ -1,5 +1,6 @@
 //! A store's member in the process that runs its node. It answers [`Request`]s, from this process
-//! and from control connections alike. It makes one attempt for each: the client decides on retries.
+//! and from control connections alike. It makes one attempt for each: the client decides on
+//! retries.
 
 mod admission;
 mod expiry;
