@@ -267,11 +267,11 @@ static void a_client_with_a_key_works_also_in_a_forked_child(void) {
 }
 
 int main(void) {
-  RUN(a_client_with_a_key_works_also_in_a_forked_child);
   RUN(a_forked_child_takes_over_from_a_killed_process_and_no_keyed_write_doubles);
   RUN(a_program_can_exit_with_an_open_store_a_held_lock_and_a_waiting_call);
   RUN(a_forked_child_uses_the_store_but_inherits_no_lock_or_lease);
   RUN(a_store_on_the_parents_own_node_is_refused_in_a_child);
+  RUN(a_client_with_a_key_works_also_in_a_forked_child);
   RUN(a_fork_is_safe_while_other_threads_use_the_handles);
   return 0;
 }
