@@ -567,8 +567,10 @@ fn observe_bounds(
 ) {
     let Some(plan) = plans.iter().find(|plan| plan.options.group_id == group_id) else { return };
     let options = &plan.options;
+    // A scheduled backup and its read count as pending, but a busy group must not refuse them.
+    let scheduled = if run.has_archive() { 2 } else { 0 };
     for (what, used, limit) in [
-        ("pending calls", status.pending_proposals, options.pending_count_max),
+        ("pending calls", status.pending_proposals, options.pending_count_max + scheduled),
         ("pending bytes", status.pending_bytes, options.pending_bytes_max),
     ] {
         let place = run.place;

@@ -135,6 +135,11 @@ impl NodeRun {
         self.hub.core().ledger.clone()
     }
 
+    /// Whether the node's catalog has `backup_to`.
+    pub fn has_archive(&self) -> bool {
+        self.ledger().is_some_and(|ledger| ledger.open().has_archive)
+    }
+
     /// The id under which the checks know the replica with this id.
     pub fn alias(&self, id: GroupId) -> GroupId {
         let alias = |ledger: Ledger| ledger.open().aliases.get(&(self.place, id)).copied();
