@@ -16,3 +16,8 @@ mod small_disk;
 mod snapshot_kills;
 mod snapshot_memory;
 mod strangers;
+
+/// What the source file of the core that `openssl.rs` includes imports.
+mod diagnostics {
+    pub use libraft::printable;
+}

@@ -29,12 +29,14 @@ fn openssl_verifies_the_certificate_and_reads_its_name() {
     // A name of more than 127 bytes needs DER's long-form length.
     for cluster in ["orchard".to_string(), "%20".repeat(128)] {
         let uri = format!("libraft://{cluster}/node/7");
-        let certificate = certificate::issue(&authority, node.public_key().as_ref(), &uri);
+        let (key, year_2100) = (node.public_key().as_ref(), 4_102_444_800);
+        let certificate = certificate::issue(&authority, key, &uri, year_2100);
         assert!(uri.len() > 100 || certificate.len() < 250, "{} bytes", certificate.len());
         fs::write(directory.join("node.der"), certificate).unwrap();
         openssl("x509 -inform DER -in node.der -out node.pem");
         openssl("verify -CAfile ca.pem node.pem");
-        assert!(openssl("x509 -in node.pem -noout -text").contains(&format!("URI:{uri}")));
+        let text = openssl("x509 -in node.pem -noout -text");
+        assert!(text.contains(&format!("URI:{uri}")) && text.contains("Jan  1 00:00:00 2100 GMT"));
     }
     fs::remove_dir_all(&directory).unwrap();
 }
