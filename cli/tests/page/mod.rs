@@ -20,7 +20,7 @@ pub fn documented(page: &str) -> Vec<(String, String)> {
     commands
 }
 
-/// The text with `#` for each number, and single spaces.
+/// The text with `#` for each number, sizes in bytes, and single spaces.
 pub fn without_numbers(text: &str) -> String {
     let mut shape = String::new();
     for character in text.chars() {
@@ -33,5 +33,5 @@ pub fn without_numbers(text: &str) -> String {
             other => shape.push(other),
         }
     }
-    shape
+    ["# KiB", "# MiB", "# GiB"].iter().fold(shape, |shape, size| shape.replace(size, "# B"))
 }
