@@ -1,10 +1,10 @@
 //! `raftctl snapshot` and `backup`: save the state of one group, or of all groups of the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use libraft::control::{Answer, HostedReplica, NodeCommand, Request, Session};
-use libraft::lock::Mutex;
 use libraft::{Backup, Code, Error};
 use serde_json::{json, Value};
 
@@ -15,7 +15,7 @@ use crate::catalog::Catalog;
 use crate::failure::Verdict;
 use crate::status::absolute;
 use crate::text::{explain, shown, size, some_of};
-use crate::Outcome;
+use crate::{batch, Outcome};
 
 /// How many groups are backed up at a time.
 const CONCURRENCY: usize = 4;
@@ -45,23 +45,19 @@ pub fn one(group: &GroupTarget, archive: Option<&Path>) -> Outcome<()> {
 pub fn all(target: &Target, archive: Option<&Path>) -> Outcome<()> {
     let (session, directory) = (session(&target.via)?, archive.map(absolute).transpose()?);
     let Survey { replicas, silent } = survey(&session)?;
-    let requests = requests(target, replicas, directory)?;
-    let (waiting, results) = (Mutex::new(requests.into_iter()), Mutex::new(BTreeMap::new()));
-    let next = || waiting.lock().next();
-    let work = || {
-        while let Some((group_id, request)) = next() {
-            let result = request.and_then(|request| back_up(&session, request));
-            match &result {
-                Ok(backup) if !target.json => println!("{}", describe(backup)),
-                Ok(_) => {}
-                Err(error) => eprintln!("group {group_id} has failed: {}", shown(&error.message)),
-            }
-            results.lock().insert(group_id, result);
+    let requests = Vec::from_iter(requests(target, replicas, directory)?);
+    let mut results = BTreeMap::new();
+    let work = |(_, request): &(u64, libraft::Result<Request>)| back_up(&session, request.clone()?);
+    batch::run(&requests, CONCURRENCY, work, |(group_id, _), result| {
+        match &result {
+            Ok(backup) if !target.json => println!("{}", describe(backup)),
+            Ok(_) => {}
+            Err(error) => eprintln!("group {group_id} has failed: {}", shown(&error.message)),
         }
-    };
-    std::thread::scope(|scope| (0..CONCURRENCY).for_each(|_| drop(scope.spawn(work))));
+        results.insert(*group_id, result);
+        ControlFlow::Continue(())
+    })?;
 
-    let results = results.lock();
     let failed = results.iter().filter_map(|(id, result)| Some((*id, result.as_ref().err()?)));
     if target.json {
         let failure =
