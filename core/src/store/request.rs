@@ -97,6 +97,7 @@ impl Request {
         use Command::{Grant, Renew, Revoke, Txn};
         use Request::{Changes, Health, Lease, Leases, Members, Metrics, Range, Status};
         role.check(match self {
+            // This spares the attached processes the decoding of their commands.
             _ if role == ClientRole::Admin => role,
             Range(_) | Changes { .. } | Status(_) | Lease(_) | Leases => ClientRole::Read,
             Health | Metrics | Members => ClientRole::Read,

@@ -47,7 +47,7 @@ pub(super) struct Client {
     pub closing: Latch,
     route: Route,
     /// Whether it goes to another member when its own fails.
-    changes_members: bool,
+    fails_over: bool,
     renewals: Renewals,
     /// The highest of any status so far.
     applied_index: AtomicU64,
@@ -97,11 +97,7 @@ impl Client {
         Ok(client)
     }
 
-    fn new(
-        scheduler: Scheduler,
-        timeout: Duration,
-        changes_members: bool,
-    ) -> (Arc<Client>, Closer) {
+    fn new(scheduler: Scheduler, timeout: Duration, fails_over: bool) -> (Arc<Client>, Closer) {
         let (sender, finished) = oneshot::channel();
         let unfinished = Arc::new(Unfinished(sender));
         let client = Arc::new(Client {
@@ -109,7 +105,7 @@ impl Client {
             timeout,
             closing: Latch::default(),
             route: Route::default(),
-            changes_members,
+            fails_over,
             renewals: Renewals::default(),
             applied_index: AtomicU64::new(0),
             unfinished: Arc::downgrade(&unfinished),
@@ -237,7 +233,7 @@ impl Client {
                 Err(error) => {
                     // A wait whose answer was lost does not count toward the timeout.
                     let is_lost = matches!(error.code, Code::Unreachable | Code::Busy)
-                        || self.changes_members && self.is_transient(&error);
+                        || self.fails_over && self.is_transient(&error);
                     let end = if is_lost { self.deadline() } else { deadline };
                     self.repeat(&request(Duration::ZERO), Some(error), end, Ok).await
                 }
@@ -258,8 +254,7 @@ impl Client {
             content!(self.call(&Request::Status(freshness), end).await, Answer::Status)?;
         if status.applied_index < seen {
             // Another member may lag although it has once caught up.
-            let fresh =
-                if self.changes_members { Freshness::Linearizable } else { Freshness::CaughtUp };
+            let fresh = if self.fails_over { Freshness::Linearizable } else { Freshness::CaughtUp };
             let again = self.call(&Request::Status(fresh), end).await;
             status = content!(again, Answer::Status)?;
         }
@@ -308,7 +303,7 @@ impl Client {
             let is_safe =
                 !may_have_effect || request.is_repeatable() || is_on(Bug::RepeatAWriteWithoutAKey);
             // A watcher is told that its member is cut off, so that it can move to another.
-            let is_cut_off = !self.changes_members
+            let is_cut_off = !self.fails_over
                 && matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
             // A hurried last attempt would only lose this one's reason, and its certain outcome.
             let is_out_of_time = (error.code, error.outcome) == (Code::Timeout, Outcome::Rejected)
@@ -335,7 +330,7 @@ impl Client {
             NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable => true,
             // The process that runs the node had no room for the answer.
             Code::Busy => error.outcome == Outcome::Unknown,
-            code => self.changes_members && is_of_member(code),
+            code => self.fails_over && is_of_member(code),
         }
     }
 }

@@ -72,29 +72,33 @@ impl Remote {
         client.finish_close(Ok(()));
     }
 
-    async fn stay_connected(self: &Arc<Remote>, client: &Client, mut contact: Option<Contact>) {
-        let (scheduler, mut pauses) = (&client.scheduler, Pauses::new(&client.scheduler));
+    async fn stay_connected(self: &Arc<Remote>, client: &Client, mut next: Option<Contact>) {
         loop {
-            if let Some(present) = contact.take() {
-                client.route.set(Backend::Remote(present.control.clone()));
-                let left = self.stay_with(&present, scheduler).await;
-                // Calls in flight end with an unknown outcome, and are repeated where that is safe.
-                present.control.close();
-                self.endpoints.avoid(&present.address);
-                match left {
-                    Ok(better) => contact = Some(better),
-                    Err(why) => client.route.interrupt(&format!("{}: {why}", present.address)),
-                }
-                pauses = Pauses::new(scheduler);
-                continue;
+            let contact = match next.take() {
+                Some(contact) => contact,
+                None => self.find_again(client).await,
+            };
+            client.route.set(Backend::Remote(contact.control.clone()));
+            let left = self.stay_with(&contact, &client.scheduler).await;
+            // Calls in flight end with an unknown outcome, and are repeated where that is safe.
+            contact.control.close();
+            self.endpoints.avoid(&contact.address);
+            match left {
+                Ok(better) => next = Some(better),
+                Err(why) => client.route.interrupt(&format!("{}: {why}", contact.address)),
             }
-            match self.find(scheduler, None).await {
-                Ok(found) => contact = Some(found),
-                Err(error) => {
-                    client.route.interrupt(&error.message);
-                    pauses.next(Deadline::after(scheduler, Duration::MAX)).await;
-                }
+        }
+    }
+
+    /// Meanwhile, calls learn why no member has answered.
+    async fn find_again(self: &Arc<Remote>, client: &Client) -> Contact {
+        let mut pauses = Pauses::new(&client.scheduler);
+        loop {
+            match self.find(&client.scheduler, None).await {
+                Ok(contact) => return contact,
+                Err(error) => client.route.interrupt(&error.message),
             }
+            pauses.next(client.within(Some(Duration::MAX))).await;
         }
     }
 
