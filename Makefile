@@ -36,7 +36,7 @@ example      = $(CC) $(CFLAGS) -std=c11 -Wall -Wextra -pedantic -Werror -Iinclud
     examples/c/server.c -o $(BUILD)/$(1) $(BUILD)/libraft.a -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster setup test test-long lint sim lib raftctl kv sql \
+.PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv sql \
         bench bench-instructions bench-compare bench-groups bench-snapshots bench-languages \
         generate dist install clean
 
@@ -66,6 +66,11 @@ demo-disaster: raftctl ## 50 tenants on SQLite in Node.js: recover from two lost
 	@.ci/setup tenants
 	@node bindings/node/build.mjs $(PROFILE)
 	@tests/examples/disaster $(BUILD)/raftctl
+
+demo-patroni: raftctl ## PostgreSQL fails over without etcd: kill the primary under writes, and lose no row
+	@.ci/setup patroni
+	@bindings/python/stage $(PROFILE)
+	@target/tools/patroni/bin/python -B tests/examples/patroni/demo.py $(BUILD)/raftctl target/python
 
 setup: ## install the tools of `make test` and of the Python tests; other targets install their own
 	@.ci/setup test python
