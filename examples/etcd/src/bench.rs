@@ -1,4 +1,4 @@
-//! The measurements of the benchmark that run in the member's process, without gRPC.
+//! The measurements of the benchmark that run in the process of a member or a client, without gRPC.
 //! `tests/examples/etcd/load.go` makes the same calls through etcd's client.
 //!
 //! Each line of standard input is `MEASUREMENT SECONDS`. The answer is one line: a number, or an
@@ -10,26 +10,31 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use libraft::store::{KeyRange, LockOptions, Revision};
-use libraft::{Pending, Store};
+use libraft::{Outcome, Pending, Store};
+
+use crate::options::Remote;
 
 const VALUE: [u8; 256] = [b'v'; 256];
 const KEYS: u64 = 100_000;
 const IN_FLIGHT: usize = 1024;
 const WATCHERS: u64 = 10_000;
 const CONTENDERS: usize = 8;
+const IDLE_CLIENTS: u64 = 2000;
+/// Five election timeouts, the least that the manual advises.
+const LOCK_TTL: Duration = Duration::from_secs(5);
 
 type Measured = Result<f64, Box<dyn Error + Send + Sync>>;
 
-pub fn serve(store: &Store) {
+pub fn serve(store: &Store, remote: Option<&Remote>) {
     for line in std::io::stdin().lines().map_while(Result::ok) {
-        match measure(store, &line) {
+        match measure(store, remote, &line) {
             Ok(value) => println!("{value}"),
             Err(error) => println!("{line}: {error}"),
         }
     }
 }
 
-fn measure(store: &Store, line: &str) -> Measured {
+fn measure(store: &Store, remote: Option<&Remote>, line: &str) -> Measured {
     let (name, seconds) = line.split_once(' ').ok_or("expected MEASUREMENT SECONDS")?;
     let length = Duration::try_from_secs_f64(seconds.parse()?)?;
     match name {
@@ -42,6 +47,10 @@ fn measure(store: &Store, line: &str) -> Measured {
         }
         "lock" => handover_ms(store, length),
         "snapshot" => longest_put_during_snapshot_ms(store),
+        "pause" => longest_pause_ms(store, length),
+        "idle" => start_idle_clients(remote.ok_or("it needs --connect")?),
+        "watchers" => Ok(store.status().wait()?.watchers as f64),
+        "node" => node_id(store),
         _ => Err("there is no such measurement".into()),
     }
 }
@@ -130,6 +139,44 @@ fn longest_put_during_snapshot_ms(store: &Store) -> Measured {
             return Ok(taken.map(|_| longest.as_secs_f64() * 1e3)?);
         }
     }
+}
+
+/// The longest time in which no put succeeds, while the caller kills a node. The run outlasts the
+/// TTL of a lock by `length`, and fails if that lock is lost.
+fn longest_pause_ms(store: &Store, length: Duration) -> Measured {
+    let lock = store.lock("lock", LockOptions::default().with_ttl(LOCK_TTL)).wait()?;
+    let start = Instant::now();
+    let (mut succeeded, mut longest) = (start, Duration::ZERO);
+    // It ends only with a success, so that the last pause counts too.
+    while succeeded < start + length + LOCK_TTL {
+        match put(store, 0).wait() {
+            Ok(_) => (longest, succeeded) = (longest.max(succeeded.elapsed()), Instant::now()),
+            // It was in flight when the node died.
+            Err(error) if error.outcome == Outcome::Unknown => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    let holder = store.holder("lock").wait()?.map(|item| item.create_revision);
+    let is_held = holder == Some(lock.token()) && lock.unlock().wait()?;
+    is_held.then_some(longest.as_secs_f64() * 1e3).ok_or("the lock was lost".into())
+}
+
+/// Each has its own connection, and watches a key of its own until the process ends. Returns their
+/// number.
+fn start_idle_clients(remote: &Remote) -> Measured {
+    for number in 0..IDLE_CLIENTS {
+        let mut watch = remote.connect()?.watch(KeyRange::key(key(number))).wait()?;
+        std::thread::Builder::new().spawn(move || watch.next())?;
+    }
+    Ok(IDLE_CLIENTS as f64)
+}
+
+/// The node that serves this process at present.
+fn node_id(store: &Store) -> Measured {
+    let metrics = store.metrics().wait()?;
+    let info = metrics.lines().find(|line| line.starts_with("libraft_info{"));
+    let id = info.and_then(|line| line.split_once("node=\"")?.1.split('"').next());
+    Ok(id.ok_or("the metrics name no node")?.parse()?)
 }
 
 fn median(mut samples: Vec<Duration>) -> Measured {

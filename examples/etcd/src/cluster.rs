@@ -13,10 +13,13 @@ const VERSION: &str = "3.7.0";
 #[tonic::async_trait]
 impl Cluster for Server {
     async fn member_list(&self, request: Request<MemberListRequest>) -> Reply<MemberListResponse> {
+        let Some(group) = &self.group else {
+            return Err(unsupported("`MemberList` with --connect", "ask a member"));
+        };
         if request.get_ref().linearizable {
             self.store.revision().await.map_err(to_status)?;
         }
-        let members = self.group.members().map_err(to_status)?.into_iter().map(|member| Member {
+        let members = group.members().map_err(to_status)?.into_iter().map(|member| Member {
             id: member.node_id,
             name: format!("node-{}", member.node_id),
             peer_urls: vec![format!("libraft://{}", member.address)],
@@ -31,19 +34,24 @@ impl Cluster for Server {
 #[tonic::async_trait]
 impl Maintenance for Server {
     async fn status(&self, _: Request<StatusRequest>) -> Reply<StatusResponse> {
-        let (store, group) = (self.applied().await?, self.group.status().map_err(to_status)?);
-        Ok(Response::new(StatusResponse {
+        let store = self.applied().await?;
+        let mut status = StatusResponse {
             header: self.header(store.revision),
             version: VERSION.into(),
             db_size: store.used_bytes as i64,
             db_size_in_use: store.used_bytes as i64,
             db_size_quota: store.limits.quota_bytes as i64,
-            leader: group.leader.map_or(0, |leader| leader.node_id),
-            raft_index: group.commit_index,
-            raft_term: group.term,
-            raft_applied_index: group.applied_index,
-            is_learner: group.role == Role::Learner,
-        }))
+            ..StatusResponse::default()
+        };
+        if let Some(group) = &self.group {
+            let group = group.status().map_err(to_status)?;
+            status.leader = group.leader.map_or(0, |leader| leader.node_id);
+            status.raft_index = group.commit_index;
+            status.raft_term = group.term;
+            status.raft_applied_index = group.applied_index;
+            status.is_learner = group.role == Role::Learner;
+        }
+        Ok(Response::new(status))
     }
 
     /// There are none: a full store accepts puts again as soon as it has room.

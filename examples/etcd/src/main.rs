@@ -1,5 +1,5 @@
-//! One member of a libraft store that speaks etcd's gRPC protocol, so that etcd's clients and tests
-//! can judge the store. See README.md.
+//! A member or a client of a libraft store that speaks etcd's gRPC protocol, so that etcd's clients
+//! and tests can judge the store. See README.md.
 
 // `tonic::Status` is large, and tonic's traits prescribe it.
 #![allow(clippy::result_large_err)]
@@ -18,12 +18,13 @@ mod watch;
 
 use std::error::Error;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use libraft::{Machine, Node, Store};
+use libraft::{ClientRole, Machine, Node, Store};
 use tokio::signal::unix::{signal, SignalKind};
 use tonic::transport::server::TcpIncoming;
 
-use options::Options;
+use options::{Mode, Options};
 use proto::cluster_server::ClusterServer;
 use proto::k_v_server::KVServer;
 use proto::lease_server::LeaseServer;
@@ -39,14 +40,16 @@ const REQUEST_BYTES_MAX: usize = 2 * libraft::store::TXN_BYTES_MAX;
 const CANCELLED_CALLS_MAX: usize = 10_000;
 
 fn main() -> ExitCode {
-    let options = match Options::parse(std::env::args().skip(1)) {
-        Ok(options) => options,
+    let words = Vec::from_iter(std::env::args().skip(1));
+    let outcome = match Options::parse(words.iter().cloned()) {
+        _ if words == ["--generate-keys"] => generate_keys(),
+        Ok(options) => run(&options),
         Err(problem) => {
             eprintln!("libraft-etcd: {problem}\n\n{}", options::USAGE);
             return ExitCode::from(2);
         }
     };
-    match run(options) {
+    match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("libraft-etcd: {error}");
@@ -55,24 +58,42 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(options: Options) -> Result<(), Box<dyn Error>> {
-    let node = Node::open(options.node.clone())?;
-    let store = match &options.record {
-        None => Store::start(&node, options.group.clone())?,
-        Some(path) => {
-            let file = recorder::open(path)
-                .map_err(|error| format!("cannot open {}: {error}", path.display()))?;
-            let wrap = |machine| Machine::concurrent(Recorder { machine, file });
-            Store::start_with(&node, options.group.clone(), wrap)?
+fn run(options: &Options) -> Result<(), Box<dyn Error>> {
+    let (store, node, remote) = match &options.mode {
+        Mode::Client(remote) => (remote.connect()?, None, Some(remote.clone())),
+        Mode::Member { node, group, record } => {
+            let node = Node::open(node.clone())?;
+            let store = match record {
+                None => Store::start(&node, group.clone())?,
+                Some(path) => {
+                    let file = recorder::open(path)
+                        .map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+                    let wrap = |machine| Machine::concurrent(Recorder { machine, file });
+                    Store::start_with(&node, group.clone(), wrap)?
+                }
+            };
+            (store, Some(node), None)
         }
     };
     if options.bench {
         let store = store.clone();
-        std::thread::spawn(move || bench::serve(&store));
+        std::thread::spawn(move || bench::serve(&store, remote.as_ref()));
     }
-    let served = tokio::runtime::Runtime::new()?.block_on(serve(store.clone(), &options));
-    node.close().wait()?;
+    let served = tokio::runtime::Runtime::new()?.block_on(serve(store.clone(), options));
+    match node {
+        Some(node) => node.close().wait()?,
+        None => store.close().wait()?,
+    }
     served
+}
+
+/// The client is an admin, since etcd's clients compact.
+fn generate_keys() -> Result<(), Box<dyn Error>> {
+    let (cluster_key, day) = (libraft::generate_cluster_key()?, Duration::from_secs(86_400));
+    let (cluster, role) = (options::CLUSTER, ClientRole::Admin);
+    let client_key = libraft::generate_client_key(&cluster_key, cluster, "gateway", role, day)?;
+    println!("LIBRAFT_CLUSTER_KEY={cluster_key}\nLIBRAFT_CLIENT_KEY={client_key}");
+    Ok(())
 }
 
 /// Serves until SIGINT or SIGTERM.
@@ -83,7 +104,7 @@ async fn serve(store: Store, options: &Options) -> Result<(), Box<dyn Error>> {
         .with_nodelay(Some(true));
     let mut interrupted = signal(SignalKind::interrupt())?;
     let mut terminated = signal(SignalKind::terminate())?;
-    eprintln!("node {} serves clients on {}", options.node.node_id, incoming.local_addr()?);
+    eprintln!("serving etcd's clients on {}", incoming.local_addr()?);
     let serving = tonic::transport::Server::builder()
         .http2_max_pending_accept_reset_streams(Some(CANCELLED_CALLS_MAX))
         .add_service(KVServer::new(server.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))

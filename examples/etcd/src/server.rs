@@ -11,7 +11,7 @@ use tokio_stream::{Stream, StreamExt};
 use tonic::{Response, Status};
 
 use crate::errors::to_status;
-use crate::options::Options;
+use crate::options::{Mode, Options};
 use crate::proto::ResponseHeader;
 
 /// Clients only compare it between the members.
@@ -23,7 +23,8 @@ pub type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 #[derive(Clone)]
 pub struct Server {
     pub store: Store,
-    pub group: Group,
+    /// `None` in a client of the store, whose node id and term are 0.
+    pub group: Option<Group>,
     pub progress_interval: Duration,
     node_id: NodeId,
     /// A copy, since every response has it and the group's status is large.
@@ -32,9 +33,12 @@ pub struct Server {
 
 impl Server {
     pub fn new(store: Store, options: &Options) -> libraft::Result<Server> {
-        let (node_id, progress_interval) = (options.node.node_id, options.progress_interval);
-        let (group, term) = (store.group()?, Arc::<AtomicU64>::default());
-        let server = Server { store, group: group.clone(), progress_interval, node_id, term };
+        let (progress_interval, term) = (options.progress_interval, Arc::<AtomicU64>::default());
+        let Mode::Member { node, .. } = &options.mode else {
+            return Ok(Server { store, group: None, progress_interval, node_id: 0, term });
+        };
+        let (group, node_id) = (store.group()?, node.node_id);
+        let server = Server { store, group: Some(group.clone()), progress_interval, node_id, term };
         let (mut events, term) = (group.events()?.into_stream(), server.term.clone());
         tokio::spawn(async move {
             while let Ok(status) = group.status() {
@@ -56,7 +60,7 @@ impl Server {
         })
     }
 
-    /// What this member has applied.
+    /// What this member has applied, or the one that this client uses.
     pub async fn applied(&self) -> Result<StoreStatus, Status> {
         self.store.status().await.map_err(to_status)
     }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -32,6 +33,7 @@ type line struct {
 }
 
 func bench() {
+	raiseFileLimit()
 	chosen, all, begin := strings.Split(*rows, ","), samples{}, time.Now()
 	for _, row := range chosen {
 		if !slices.ContainsFunc(all.lines(), func(l line) bool { return l.row == row }) {
@@ -49,7 +51,11 @@ func bench() {
 		// Neither system always runs first.
 		slices.Reverse(trials)
 	}
-	all.run(needed([]trial{{libraft, []string{"memory"}, memory}, {etcd, []string{"memory"}, memory}}))
+	all.run(needed([]trial{
+		{libraft, []string{"memory"}, memory},
+		{etcd, []string{"memory"}, memory},
+		{libraftClient, []string{"idle"}, idleClients},
+	}))
 
 	version, _, _ := strings.Cut(value(run("", "target/tools/bin/etcd", "--version")), "\n")
 	fmt.Printf("\nthree durable members on %d cores, beside %s; medians of %d runs of %g s; %.0f s in all\n",
@@ -85,6 +91,14 @@ func shortTrials() []trial {
 		{libraft, []string{"latency"}, each("put", "get")},
 		{etcd, []string{"lock"}, each("lock")},
 		{libraft, []string{"lock"}, each("lock")},
+		{etcdTLS, []string{"client"}, each("put", "puts")},
+		{libraftClient, []string{"client"}, each("put", "puts")},
+		{libraftClient, []string{"failover"}, func(c *cluster, note func(string, float64)) {
+			note("leader killed", pauseMs(c, c.leader()))
+		}},
+		{libraftClient, []string{"failover"}, func(c *cluster, note func(string, float64)) {
+			note("follower killed", pauseMs(c, c.others(c.leader())[0]))
+		}},
 	}
 }
 
@@ -94,37 +108,45 @@ func memory(c *cluster, note func(string, float64)) {
 		note("snapshot", measure(c, "snapshot"))
 	}
 	for _, m := range c.members {
-		status := string(value(os.ReadFile(fmt.Sprintf("/proc/%d/status", m.command.Process.Pid))))
-		_, rest, _ := strings.Cut(status, "VmHWM:")
-		note("memory", value(strconv.ParseFloat(strings.Fields(rest)[0], 64))/1024)
+		note("memory", m.status("VmHWM")/1024)
 	}
 }
 
-// measure runs in the process of libraft's leader, or as a client of etcd's leader.
+// measure runs in the process of libraft's leader, or as a client of the leader.
 func measure(c *cluster, name string) float64 {
-	leader := c.leader()
-	if c.system == etcd {
+	switch leader := c.leader(); {
+	case c.system.isEtcd():
 		return clientMeasurements[name](leader)
+	case c.system == libraftClient:
+		return c.gatewayOf(leader).ask(name)()
+	default:
+		return leader.ask(name)()
 	}
-	before := len(leader.lines())
-	value(fmt.Fprintln(leader.input, name, *seconds))
-	answer := leader.waitForLines(before + 1)[before]
-	sample, err := strconv.ParseFloat(answer, 64)
-	if err != nil {
-		fatal("%s", answer)
+}
+
+// ask starts a measurement of examples/etcd/src/bench.rs. The result waits for its answer.
+func (m *member) ask(name string) func() float64 {
+	before := len(m.lines())
+	value(fmt.Fprintln(m.input, name, *seconds))
+	return func() float64 {
+		answer := m.waitForLines(before + 1)[before]
+		sample, err := strconv.ParseFloat(answer, 64)
+		if err != nil {
+			fatal("%s", answer)
+		}
+		return sample
 	}
-	return sample
 }
 
 func (s samples) run(trials []trial) {
 	for _, t := range trials {
 		c := startCluster(t.system, func(of system, _ string) []string {
-			return map[system][]string{libraft: {"--bench"}}[of]
+			return map[system][]string{libraft: {"--bench"}, libraftClient: {"--bench"}}[of]
 		})
 		t.measure(c, func(series string, sample float64) {
 			name := fmt.Sprint(t.system, " ", series)
 			s[name] = append(s[name], sample)
-			fmt.Fprintf(os.Stderr, "%-22s %12.3f\n", name, sample)
+			fmt.Fprintf(os.Stderr, "%-32s %12.3f\n", name, sample)
 		})
 		c.close()
 	}
@@ -151,6 +173,10 @@ func (s samples) lines() []line {
 	lock, etcdLock := both(middle, "lock")
 	peak, etcdPeak := both(worst, "memory")
 	delay, etcdDelay := both(worst, "snapshot")
+	client := func(series string) string { return fmt.Sprint(libraftClient, " ", series) }
+	withTLS := func(series string) string { return fmt.Sprint(etcdTLS, " ", series) }
+	// etcd is not measured.
+	none := math.NaN()
 	return []line{
 		{"puts", "puts of 256 B, 1,024 in flight, in the process", "%.0f/s", puts, etcdPuts,
 			"ratio >= 10", func(_, ratio float64) bool { return ratio >= 10 }},
@@ -167,21 +193,40 @@ func (s samples) lines() []line {
 			"< 50 ms", below(50)},
 		{"watchers", "10,000 watchers of other keys cost a put", "%+.1f%%",
 			costPercent("libraft"), costPercent("etcd"), "< 10%", below(10)},
+		{"client", "puts of 256 B, 1,024 in flight, from a client with TLS", "%.0f/s",
+			middle(client("puts")), middle(withTLS("puts")),
+			"ratio >= 5", func(_, ratio float64) bool { return ratio >= 5 }},
+		{"client", "one put in flight, from a client with TLS", "%.3f ms",
+			middle(client("put")), middle(withTLS("put")), "ratio <= 0.6", ratioAtMost(0.6)},
+		{"failover", "the client's node, the leader, is killed: the longest pause", "%.0f ms",
+			worst(client("leader killed")), none, "< 300 ms", below(300)},
+		{"failover", "the same with a follower; no lock was lost in either case", "%.0f ms",
+			worst(client("follower killed")), none, "< 300 ms", below(300)},
+		{"idle", "2,000 idle clients with a watch each: more threads in the node", "%.0f",
+			middle(client("threads")), none, "< 20", below(20)},
+		{"idle", "its resident memory for each", "%.1f KiB",
+			middle(client("KiB")), none, "< 100 KiB", below(100)},
+		{"idle", "its use of one core", "%.1f%%", middle(client("CPU")), none, "", nil},
 	}
 }
 
 func (l line) print(table *tabwriter.Writer) {
 	ratio, outcome := l.ours/l.theirs, "met"
-	if !l.isMet(l.ours, ratio) {
+	if l.isMet == nil {
+		outcome = ""
+	} else if !l.isMet(l.ours, ratio) {
 		outcome = "NOT MET"
 	}
-	shown := fmt.Sprintf("%.2f", ratio)
+	theirs, shown := fmt.Sprintf(l.format, l.theirs), fmt.Sprintf("%.2f", ratio)
+	if math.IsNaN(l.theirs) {
+		theirs, shown = "-", "-"
+	}
 	if l.row == "watchers" {
 		// Each value is already a ratio, and may be near zero.
 		shown = "-"
 	}
-	fmt.Fprintf(table, "%s\t"+l.format+"\t"+l.format+"\t%s\t%s\t%s\n",
-		l.title, l.ours, l.theirs, shown, l.target, outcome)
+	fmt.Fprintf(table, "%s\t"+l.format+"\t%s\t%s\t%s\t%s\n",
+		l.title, l.ours, theirs, shown, l.target, outcome)
 }
 
 // median is 0 without samples.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,7 +22,15 @@ type system string
 const (
 	libraft system = "libraft"
 	etcd    system = "etcd"
+	// Clients reach the members through gateways: processes that use `Store::connect`, with TLS.
+	libraftClient system = "libraft-connect"
+	// With TLS for its peers and its clients.
+	etcdTLS system = "etcd-tls"
 )
+
+const example = "target/etcd/release/libraft-etcd"
+
+func (s system) isEtcd() bool { return s == etcd || s == etcdTLS }
 
 // Three processes, each of which syncs its log. Both systems have their default election timeout
 // of one second.
@@ -29,8 +38,10 @@ type cluster struct {
 	system  system
 	folder  string
 	members []*member
-	sockets []int
-	// For all members.
+	// Only for libraftClient. Each has begun with the member of the same index, and is never killed.
+	gateways []*member
+	sockets  []int
+	// For all endpoints.
 	client       *clientv3.Client
 	failedBefore int
 }
@@ -44,7 +55,7 @@ type member struct {
 	client    *clientv3.Client
 }
 
-// More options for a member, by the system and the member's directory.
+// More options for a member, by the system and the member's directory. That of a gateway is empty.
 type options func(system, string) []string
 
 func noOptions(system, string) []string { return nil }
@@ -55,46 +66,80 @@ func startCluster(of system, more options) *cluster {
 	folder := value(filepath.Abs(value(os.MkdirTemp("target/tmp", string(of)+"-"))))
 	c := &cluster{system: of, folder: folder, failedBefore: failed}
 	peers := []string{c.reserveAddress(), c.reserveAddress(), c.reserveAddress()}
+	// The members get only the cluster's key, and the gateways only the client's.
+	var withClusterKey, withClientKey []string
+	if of == libraftClient {
+		keys := strings.Fields(value(run("", example, "--generate-keys")))
+		withClusterKey, withClientKey = []string{"env", keys[0]}, []string{"env", keys[1]}
+	}
 	for index := range peers {
-		m := &member{directory: c.path(fmt.Sprint("member-", index+1)), endpoint: c.reserveAddress()}
-		m.words = append(commandLine(of, m, index, peers), more(of, m.directory)...)
+		m := c.newMember("member-", index)
+		m.words = slices.Concat(withClusterKey, c.commandLine(m, index, peers), more(of, m.directory))
 		m.start()
-		m.client = connect(m.endpoint)
 		c.members = append(c.members, m)
 	}
-	c.client = connect(c.endpoints()...)
 	for _, m := range c.members {
 		m.waitForRevision(1)
 	}
+	if of == libraftClient {
+		for index, peer := range peers {
+			g := c.newMember("gateway-", index)
+			words := []string{example, "--connect", peer, "--clients", g.endpoint}
+			g.words = slices.Concat(withClientKey, words, more(of, ""))
+			g.start()
+			g.waitForRevision(1)
+			c.gateways = append(c.gateways, g)
+		}
+	}
+	c.client = c.connect(c.endpoints()...)
 	return c
 }
 
-func commandLine(of system, m *member, index int, peers []string) []string {
-	if of == libraft {
-		words := []string{"target/etcd/release/libraft-etcd", "--node", fmt.Sprint(index + 1),
+func (c *cluster) newMember(prefix string, index int) *member {
+	m := &member{directory: c.path(fmt.Sprint(prefix, index+1)), endpoint: c.reserveAddress()}
+	m.client = c.connect(m.endpoint)
+	return m
+}
+
+func (c *cluster) commandLine(m *member, index int, peers []string) []string {
+	if !c.system.isEtcd() {
+		words := []string{example, "--node", fmt.Sprint(index + 1),
 			"--directory", m.directory, "--clients", m.endpoint}
 		for other, peer := range peers {
 			words = append(words, "--member", fmt.Sprintf("%d=%s", other+1, peer))
 		}
 		return words
 	}
-	var all []string
-	for other, peer := range peers {
-		all = append(all, fmt.Sprintf("node-%d=http://%s", other+1, peer))
+	var all, more []string
+	scheme := "http://"
+	if c.system == etcdTLS {
+		scheme = "https://"
+		// If HTTP shares the port, gRPC with TLS takes a slower path.
+		more = []string{"--auto-tls", "--peer-auto-tls",
+			"--listen-client-http-urls", scheme + c.reserveAddress()}
 	}
-	clients, peer := "http://"+m.endpoint, "http://"+peers[index]
-	return []string{"target/tools/bin/etcd", "--name", fmt.Sprint("node-", index+1),
+	for other, peer := range peers {
+		all = append(all, fmt.Sprintf("node-%d=%s", other+1, scheme+peer))
+	}
+	clients, peer := scheme+m.endpoint, scheme+peers[index]
+	return append([]string{"target/tools/bin/etcd", "--name", fmt.Sprint("node-", index+1),
 		"--data-dir", m.directory, "--initial-cluster", strings.Join(all, ","),
 		"--listen-client-urls", clients, "--advertise-client-urls", clients,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--log-level", "error"}
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--log-level", "error"},
+		more...)
 }
 
-func connect(endpoints ...string) *clientv3.Client {
+func (c *cluster) connect(endpoints ...string) *clientv3.Client {
 	// By default, a client waits for a second and more before it tries a member again.
 	soon := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}
 	parameters := grpc.ConnectParams{Backoff: soon, MinConnectTimeout: patience}
-	return value(clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithConnectParams(parameters)}}))
+	config := clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithConnectParams(parameters)}}
+	if c.system == etcdTLS {
+		// Each member has signed its own certificate.
+		config.TLS = &tls.Config{InsecureSkipVerify: true}
+	}
+	return value(clientv3.New(config))
 }
 
 // reserveAddress holds a port with a socket that does not listen, also while its server is down.
@@ -110,8 +155,13 @@ func (c *cluster) path(name string) string {
 	return filepath.Join(c.folder, name)
 }
 
+// endpoints returns where the workloads go: to the gateways, if there are any.
 func (c *cluster) endpoints() (endpoints []string) {
-	for _, m := range c.members {
+	servers := c.members
+	if c.gateways != nil {
+		servers = c.gateways
+	}
+	for _, m := range servers {
 		endpoints = append(endpoints, m.endpoint)
 	}
 	return endpoints
@@ -152,8 +202,11 @@ func (c *cluster) killAll() {
 // close deletes the folder, unless a check has failed since the start.
 func (c *cluster) close() {
 	c.client.Close()
-	for _, m := range c.members {
+	for _, m := range slices.Concat(c.members, c.gateways) {
 		m.client.Close()
+	}
+	for _, g := range c.gateways {
+		g.kill()
 	}
 	c.killAll()
 	for _, socket := range c.sockets {

@@ -14,9 +14,11 @@ const patience = 2 * time.Minute
 
 var (
 	control = flag.Bool("control", false, "judges etcd itself instead of libraft")
+	connect = flag.Bool("connect", false, "robustness: uses the store through Store::connect")
 	only    = flag.String("only", "", "robustness: only the scenarios whose name contains this")
 	rounds  = flag.Int("rounds", 0, "robustness, bench: how often each run is made (1, and 3)")
-	rows    = flag.String("rows", "puts,grpc,latency,lock,memory,watchers", "bench: the rows")
+	rows    = flag.String("rows", "puts,grpc,latency,lock,memory,watchers",
+		"bench: the rows; also client, failover and idle")
 	seconds = flag.Float64("seconds", 2, "bench: the length of each run")
 	keys    = flag.Int("keys", 1_000_000, "bench: the number of keys in the row `memory`")
 )
@@ -39,6 +41,9 @@ func main() {
 	if flag.NArg() > 0 {
 		fatal("unexpected argument %q", flag.Arg(0))
 	}
+	if *connect && (*control || os.Args[1] != "robustness") {
+		fatal("-connect is only for robustness, without -control")
+	}
 	if os.Args[1] == "bench" {
 		bench()
 		return
@@ -46,6 +51,8 @@ func main() {
 	judged := libraft
 	if *control {
 		judged = etcd
+	} else if *connect {
+		judged = libraftClient
 	}
 	fmt.Printf("%s, against three members of %s\n", os.Args[1], judged)
 	judges[os.Args[1]](judged)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -79,6 +80,21 @@ func (p *process) requireAlive() {
 		log := value(os.ReadFile(p.name + ".log"))
 		fatal("%s has ended with %s\n%s", p.name, p.command.ProcessState, log[max(0, len(log)-2000):])
 	}
+}
+
+// status returns a number of /proc/PID/status. Sizes are in KiB.
+func (p *process) status(name string) float64 {
+	status := string(value(os.ReadFile(fmt.Sprintf("/proc/%d/status", p.command.Process.Pid))))
+	_, rest, _ := strings.Cut(status, "\n"+name+":")
+	return value(strconv.ParseFloat(strings.Fields(rest)[0], 64))
+}
+
+// cpuSeconds returns the processor time that it has used.
+func (p *process) cpuSeconds() float64 {
+	stat := string(value(os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.command.Process.Pid))))
+	// The 14th and 15th field count hundredths of a second. The second ends with a parenthesis.
+	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
+	return float64(value(strconv.Atoi(fields[11]))+value(strconv.Atoi(fields[12]))) / 100
 }
 
 // lines returns the complete lines of the standard output so far.

@@ -50,7 +50,7 @@ var faults = []struct {
 		for _, m := range c.members {
 			m.start()
 		}
-		awaitProgress(c.members)
+		c.awaitProgress(c.members)
 	}},
 }
 
@@ -101,7 +101,7 @@ func judgeScenario(name string, judged system, load traffic.Traffic, inject func
 			continue
 		}
 		summary, isSubstantial := h.summary()
-		if judged == libraft {
+		if !judged.isEtcd() {
 			summary += fmt.Sprintf("; %d commands received as a snapshot", receivedAsSnapshot(c))
 		}
 		ok := hasPassed(result) && isSubstantial
@@ -116,7 +116,10 @@ func judgeScenario(name string, judged system, load traffic.Traffic, inject func
 }
 
 func robustnessOptions(of system, directory string) []string {
-	if of == libraft {
+	if directory == "" {
+		return []string{"--progress-ms", "100"}
+	}
+	if !of.isEtcd() {
 		return []string{"--record", directory + ".commands", "--progress-ms", "100",
 			"--snapshot-entries", snapshotEntries}
 	}
@@ -159,10 +162,10 @@ func runWorkload(c *cluster, load traffic.Traffic, inject func(*cluster)) []repo
 	must(traffic.SimulateCompactionTraffic(ctx, &running, &compaction, endpoints, clients, load,
 		traffic.RunCompactLoopParam{Period: compaction.Period, Finish: finish}))
 
-	awaitProgress(c.members)
+	c.awaitProgress(c.members)
 	inject(c)
 	// The workload's clients reconnect after a pause, so go on until all have had the time.
-	awaitProgress(c.members)
+	c.awaitProgress(c.members)
 	close(finish)
 	running.Wait()
 
@@ -180,20 +183,22 @@ func runWorkload(c *cluster, load traffic.Traffic, inject func(*cluster)) []repo
 
 func killAndRestart(c *cluster, m *member) {
 	m.kill()
-	awaitProgress(c.others(m))
+	c.awaitProgress(c.others(m))
 	m.start()
-	awaitProgress(c.members)
+	c.awaitProgress(c.members)
 }
 
 // Clients keep sending to the paused member, which finds their requests when it resumes.
 func pauseAndResume(c *cluster, m *member) {
 	m.signal(syscall.SIGSTOP)
-	awaitProgress(c.others(m))
+	c.awaitProgress(c.others(m))
 	m.signal(syscall.SIGCONT)
-	awaitProgress(c.members)
+	c.awaitProgress(c.members)
 }
 
-func awaitProgress(members []*member) {
+// All gateways must serve too, so one whose member is down has to go to another.
+func (c *cluster) awaitProgress(members []*member) {
+	members = slices.Concat(members, c.gateways)
 	revision := int64(1)
 	for _, m := range members {
 		revision = m.waitForRevision(revision)
@@ -234,7 +239,12 @@ func verdict(result validate.RobustnessResult) string {
 
 // summary also says whether each check had something to examine.
 func (h history) summary() (string, bool) {
-	var answered, unanswered, oldReads, watches, events, progress int
+	var answered, unanswered, oldReads, compactions, watches, events, progress int
+	for _, request := range h.committed {
+		if request.Type == model.Compact {
+			compactions++
+		}
+	}
 	for _, r := range h.reports {
 		for _, operation := range r.KeyValue {
 			request := operation.Input.(model.EtcdRequest)
@@ -256,8 +266,8 @@ func (h history) summary() (string, bool) {
 			}
 		}
 	}
-	return fmt.Sprintf("%d requests answered (%d reads at a revision), %d failed, %d committed; "+
-			"%d watches, %d events, %d progress notifications",
-			answered, oldReads, unanswered, len(h.committed), watches, events, progress),
+	return fmt.Sprintf("%d requests answered (%d reads at a revision), %d failed, %d committed "+
+			"(%d compactions); %d watches, %d events, %d progress notifications",
+			answered, oldReads, unanswered, len(h.committed), compactions, watches, events, progress),
 		answered >= phaseRevisions && events >= phaseRevisions && oldReads > 0
 }
