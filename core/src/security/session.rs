@@ -130,7 +130,8 @@ impl Session {
     pub fn room(&mut self) -> Result<&mut [u8], SessionError> {
         let wanted = if self.is_established { INCOMING_BYTES } else { HANDSHAKE_BYTES };
         if self.incoming.len() < wanted {
-            self.incoming.resize(wanted, 0);
+            let old = std::mem::replace(&mut self.incoming, vec![0; wanted]);
+            self.incoming[..old.len()].copy_from_slice(&old);
         }
         if self.incoming_from > 0 {
             self.incoming.copy_within(self.incoming_from..self.incoming_to, 0);
@@ -141,6 +142,16 @@ impl Session {
             return Err(SessionError("its part of the handshake is too long".to_string()));
         }
         Ok(&mut self.incoming[self.incoming_to..])
+    }
+
+    /// Frees the buffers that are empty. They return when they are needed.
+    pub fn free_buffers(&mut self) {
+        if !self.has_unread() {
+            (self.incoming, self.decrypted) = Default::default();
+        }
+        if self.to_send().is_empty() {
+            self.outgoing = Vec::new();
+        }
     }
 
     pub fn received(&mut self, bytes: usize) {

@@ -1,8 +1,8 @@
 //! A blocking connection with TLS, for snapshots and control requests.
 //!
 //! It may last for hours, or wait for a thread while a key is revoked. It therefore reverifies the
-//! peer's certificate before passing on data: whenever the credentials have changed, and
-//! periodically, because certificates expire.
+//! peer's certificate before passing on data, if the credentials have changed or a certificate has
+//! expired. A node may have thousands, so one that waits for input holds no buffers.
 
 use std::cell::Cell;
 use std::io::{self, ErrorKind, IoSlice};
@@ -10,18 +10,20 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rustls::pki_types::UnixTime;
+
 use super::session::{Session, SessionError};
+use super::verifier::next_expiry;
 use super::{Security, Trust};
 use crate::os::stream::{Stream, Watch};
-
-const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 pub struct TlsStream {
     stream: Box<dyn Stream>,
     session: Session,
     trust: Arc<Trust>,
-    /// The credentials generation and the time of the peer's last successful verification.
-    accepted: Cell<Option<(u64, Instant)>>,
+    /// The credentials generation of the peer's last successful verification, and the time through
+    /// which that holds.
+    accepted: Cell<Option<(u64, UnixTime)>>,
 }
 
 impl TlsStream {
@@ -49,10 +51,8 @@ impl TlsStream {
 
     /// Fails if the peer's certificate is no longer valid.
     fn check_again(&self) -> io::Result<()> {
-        let generation = self.trust.generation();
-        let is_fresh =
-            |(of, at): (u64, Instant)| of == generation && at.elapsed() < CHECK_AGAIN_AFTER;
-        if !self.accepted.get().is_some_and(is_fresh) {
+        let (generation, now) = (self.trust.generation(), UnixTime::now());
+        if !self.accepted.get().is_some_and(|(of, through)| of == generation && now <= through) {
             self.trust.accepts(&self.session).map_err(|why| {
                 let message = format!(
                     "this connection began with credentials that are no longer accepted (then, \
@@ -60,7 +60,8 @@ impl TlsStream {
                 );
                 failed(SessionError(message))
             })?;
-            self.accepted.set(Some((generation, Instant::now())));
+            let through = next_expiry(self.session.peer_certificates(), now);
+            self.accepted.set(Some((generation, through)));
         }
         Ok(())
     }
@@ -79,7 +80,7 @@ impl TlsStream {
 
     fn receive(&mut self, timeout: Duration) -> io::Result<usize> {
         let room = self.session.room().map_err(failed)?;
-        let count = self.stream.read(room, timeout)?;
+        let count = self.stream.read(room, timeout).inspect_err(|_| self.session.free_buffers())?;
         self.session.received(count);
         Ok(count)
     }
@@ -119,12 +120,13 @@ impl Stream for TlsStream {
         timeout: Duration,
     ) -> io::Result<Option<usize>> {
         self.check_again()?;
-        // The peer may have stopped reading, and said why.
-        if !self.session.to_send().is_empty() && !self.has_input() {
-            self.flush(timeout)?;
-        }
         let (wanted, mut room) = (buffer.len(), buffer);
         let mut read = self.session.read(&mut room).map_err(failed)?;
+        // The peer may have stopped reading, and said why. Part of a record does not count, or two
+        // ends could each wait for the rest of the other's.
+        if read == 0 && !self.session.to_send().is_empty() && !self.stream.has_input() {
+            self.flush(timeout)?;
+        }
         if read == 0 && wanted > 0 && !self.session.is_closed() && self.receive(timeout)? > 0 {
             read = self.session.read(&mut room).map_err(failed)?;
             if read == 0 {

@@ -68,6 +68,23 @@ fn a_part_of_a_record_is_reported_before_the_rest_arrives() {
 }
 
 #[test]
+fn a_stream_that_waits_for_the_rest_of_a_record_sends_what_it_has_left() {
+    use crate::os::{fork::CloseOnFork, socket, stream, stream::Stream};
+    let key = generate_cluster_key().unwrap();
+    let (one, two) = (security(&key, "orchard", 1), security(&key, "orchard", 2));
+    let [mut dialed, mut accepted] = connect(&one, &two).unwrap();
+    dialed.write(&[IoSlice::new(b"a request")]).unwrap();
+    accepted.write(&[IoSlice::new(b"an answer")]).unwrap();
+    accepted.room().unwrap()[..10].copy_from_slice(&dialed.to_send()[..10]);
+    accepted.received(10);
+    let (near, far) = socket::pair().unwrap();
+    let [mut near, far] = [near, far].map(CloseOnFork::adopt).map(stream::of_socket);
+    let (mut stream, timeout) = (TlsStream::new(far, accepted, &two), Duration::from_millis(1));
+    stream.read_or_buffer(&mut [0; 16], timeout).unwrap_err();
+    assert_ne!(near.read(&mut [0; 16], 60_000 * timeout).unwrap(), 0);
+}
+
+#[test]
 fn nodes_with_the_same_key_know_each_other_by_their_numbers() {
     let key = generate_cluster_key().unwrap();
     let (one, two) = (security(&key, "orchard", 1), security(&key, "orchard", 2));
@@ -166,6 +183,17 @@ fn a_client_is_known_by_its_role_and_is_no_node() {
     assert_eq!(node.client(&accepted), Some(ClientIdentity { name: "web".into(), role: Write }));
     assert!(refusal(&node, &client).contains("that of client web"));
     assert!(refusal(&client, &client).contains("that of client web"));
+}
+
+#[test]
+fn a_chain_is_verified_again_when_the_next_of_its_certificates_expires() {
+    let (key, at) = (generate_cluster_key().unwrap(), Duration::from_secs);
+    let chain = [3000, 1000, 2000].map(|expiry| {
+        let issued = Issued::new(&key, "libraft://c/node/1", expiry).unwrap();
+        issued.load(&crypto()).unwrap().1.cert.remove(0)
+    });
+    let next = |now| verifier::next_expiry(&chain, UnixTime::since_unix_epoch(at(now))).as_secs();
+    assert_eq!([5, 1000, 1001, 4000].map(next), [1000, 1000, 2000, 4000]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{verify_tls13_signature, WebPkiSupportedAlgorithms};
@@ -96,6 +97,20 @@ impl Verifier {
             ))
         })
     }
+}
+
+/// The last second before another certificate of the chain expires; `now` if that is unknown.
+pub fn next_expiry(chain: &[CertificateDer<'_>], now: UnixTime) -> UnixTime {
+    // webpki tells the expiry only in this error, which comes before any signature is checked.
+    let (never, usage) = (UnixTime::since_unix_epoch(Duration::MAX), KeyUsage::client_auth());
+    let expiries = chain.iter().map(|der| {
+        let Ok(certificate) = EndEntityCert::try_from(der) else { return now };
+        match certificate.verify_for_usage(&[], &[], &[], never, usage, None, None) {
+            Err(webpki::Error::CertExpired { not_after, .. }) => not_after,
+            _ => now,
+        }
+    });
+    expiries.filter(|expiry| *expiry >= now).min().unwrap_or(now)
 }
 
 /// Sanitizes a name from the network for logging.
