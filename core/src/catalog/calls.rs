@@ -18,6 +18,8 @@ use crate::{Bytes, ClientRole, Code, Error, GroupId, NodeId, Outcome, ProblemKin
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
+/// No request that only reads is longer.
+const READ_BYTES_MAX: usize = 1 << 10;
 
 /// A call. Its answer is a list of groups: the one that it concerns, or all.
 #[derive(Debug, Serialize, Deserialize)]
@@ -91,6 +93,10 @@ fn other_version() -> Error {
 
 impl Agent {
     pub async fn serve(&self, request: &[u8], role: ClientRole) -> Result<Bytes> {
+        // A list takes many times its bytes once it is decoded.
+        if request.len() > READ_BYTES_MAX {
+            role.check(ClientRole::Admin)?;
+        }
         let request = decode(request).ok_or_else(other_version)?;
         if !matches!(
             request,
@@ -125,6 +131,7 @@ impl Agent {
             Request::List => self.list().await?,
             Request::ListEvicted => {
                 self.read().await?;
+                self.scheduler.sleep(std::time::Duration::ZERO).await?;
                 self.applied.state().evicted_replicas().collect()
             }
         };

@@ -221,7 +221,13 @@ fn add_handlers(
     let scheduler = node.scheduler()?;
     let control = node.add_client_handler(HANDLER_NAME, move |request, role| {
         let agent = for_control().ok_or(Error::rejected(Code::Stopped, "the catalog is stopped"));
-        Ok(scheduler.spawn(async move { agent?.serve(&request, role).await }))
+        let (scheduler, work) =
+            (scheduler.clone(), async move { agent?.serve(&request, role).await });
+        Ok(match role {
+            crate::ClientRole::Admin => scheduler.spawn(work),
+            // A read that ran on after it was cancelled would count toward no limit of its client.
+            _ => Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(work))),
+        })
     });
     let exists =
         |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");

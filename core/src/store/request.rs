@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::{Command, Cursor, KeyRange, LeaseId, LeaseInfo, Page, Part, Query, StoreStatus};
 use crate::{Bytes, ClientRole, GroupId, Health, NodeId, Result};
 
+/// How many leases one command renews. They fit into the smallest `proposal_bytes_max` of a store.
+pub(super) const RENEWALS_MAX: usize = 400;
+
 /// The name of a store's control handler. Its number rises when a request changes its meaning.
 pub(super) fn handler_name(group_id: GroupId) -> String {
     format!("store-2/{group_id}")
@@ -101,11 +104,15 @@ impl Request {
             _ if role == ClientRole::Admin => role,
             Range(_) | Changes { .. } | Status(_) | Lease(_) | Leases => ClientRole::Read,
             Health | Metrics | Members => ClientRole::Read,
-            Request::Write { command, .. } => match Command::decode(command)? {
+            Request::Write { command, kind } => match Command::decode(command)? {
+                Revoke(_) => ClientRole::Write,
+                Renew(ids) if ids.len() <= RENEWALS_MAX => ClientRole::Write,
+                // Anything else could crowd out the renewals of others.
+                _ if *kind == WriteKind::Urgent => ClientRole::Admin,
                 Txn { txn, .. } if txn.is_read_only() && txn.idempotency_key.is_none() => {
                     ClientRole::Read
                 }
-                Txn { .. } | Grant { .. } | Renew(_) | Revoke(_) => ClientRole::Write,
+                Txn { .. } | Grant { .. } => ClientRole::Write,
                 _ => ClientRole::Admin,
             },
             _ => ClientRole::Admin,

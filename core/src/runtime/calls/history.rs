@@ -70,7 +70,12 @@ impl History {
             if state.last > number {
                 return;
             }
-            state.waiting.retain(|sender| !sender.is_canceled());
+            // Rarely, since a client may add thousands, and the event loop needs this lock.
+            if state.waiting.len() == state.waiting.capacity() {
+                state.waiting.retain(|sender| !sender.is_canceled());
+                let count = state.waiting.len();
+                state.waiting.reserve(count);
+            }
             state.waiting.push(sender);
         }
         woken.await.unwrap_or(());

@@ -7,13 +7,10 @@ use futures_channel::oneshot;
 
 use super::{closed, Client, Pauses};
 use crate::os::lock::Mutex;
-use crate::store::request::{content, Answer, Request, WriteKind};
+use crate::store::request::{content, Answer, Request, WriteKind, RENEWALS_MAX};
 use crate::store::waiting::{detach, Deadline};
 use crate::store::{Command, LeaseId, Response};
 use crate::{Code, Error, Result};
-
-/// So that a batch fits into the smallest `proposal_bytes_max` of a store.
-const BATCH_MAX: usize = 400;
 
 /// A renewal that was applied.
 pub(in crate::store) struct Renewed {
@@ -83,7 +80,7 @@ impl Client {
         let _ = self.scheduler.sleep(Duration::ZERO).await;
         let mut queue = std::mem::take(&mut *self.renewals.0.lock());
         while !queue.is_empty() {
-            let batch: Vec<_> = queue.drain(..queue.len().min(BATCH_MAX)).collect();
+            let batch: Vec<_> = queue.drain(..queue.len().min(RENEWALS_MAX)).collect();
             let client = self.clone();
             detach(&self.scheduler, async move {
                 let ttls = client.send_renewals(&batch).await;

@@ -3,6 +3,7 @@
 //! more in flight than it has completed in about the last election timeout.
 //!
 //! Small and large writes have a queue each, so that taking a lock does not wait for all of a bulk.
+//! Long reads have a third, so that they neither pile up their items nor keep timers waiting.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,6 +18,7 @@ const SMALL_BYTES_MAX: u64 = 4 << 10;
 const IN_FLIGHT_MAX: Load = Load { count: 4096, bytes: 4 << 20 };
 /// What may be in flight in addition to the bytes that have completed recently.
 const IN_FLIGHT_BYTES_MIN: u64 = 64 << 10;
+const LONG_READS_MAX: Load = Load { count: 4, bytes: 0 };
 
 #[derive(Clone, Copy, Default)]
 struct Load {
@@ -42,6 +44,7 @@ impl Load {
 pub(super) struct Admission {
     small: Arc<Queue>,
     large: Arc<Queue>,
+    long_reads: Arc<Queue>,
 }
 
 struct Queue {
@@ -59,7 +62,7 @@ struct State {
     waiters: VecDeque<(u64, oneshot::Sender<Permit>)>,
 }
 
-/// Counts a write as in flight, until it is dropped.
+/// Counts a call as in flight, until it is dropped.
 pub(super) struct Permit {
     /// `None` if it was never delivered, and has been taken back.
     queue: Option<Arc<Queue>>,
@@ -73,8 +76,16 @@ impl Admission {
             count: IN_FLIGHT_MAX.count.min(pending.count / 3),
             bytes: IN_FLIGHT_MAX.bytes.min(pending.bytes / 3),
         };
-        let queue = || Queue { in_flight_max, waiting_max: pending, state: Mutex::default() };
-        Admission { small: Arc::new(queue()), large: Arc::new(queue()) }
+        let queue = |in_flight_max| {
+            Arc::new(Queue { in_flight_max, waiting_max: pending, state: Mutex::default() })
+        };
+        let [small, large, long_reads] = [in_flight_max, in_flight_max, LONG_READS_MAX].map(queue);
+        Admission { small, large, long_reads }
+    }
+
+    /// **Errors**: `Busy` if too many are waiting.
+    pub async fn admit_long_read(&self) -> Result<Permit> {
+        self.long_reads.admit(0).await
     }
 
     /// **Errors**: `Busy` if too many writes are waiting.
@@ -169,7 +180,7 @@ impl Drop for Permit {
 
 fn busy(Load { count, bytes }: Load) -> Error {
     let message = format!(
-        "{count} writes of {bytes} bytes are waiting (`pending_count_max`, `pending_bytes_max`): \
+        "{count} calls of {bytes} bytes are waiting (`pending_count_max`, `pending_bytes_max`): \
          wait for earlier calls before making more"
     );
     Error::rejected(Code::Busy, message)

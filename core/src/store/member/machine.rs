@@ -14,11 +14,15 @@ use crate::machine::{
 use crate::os::lock::{Mutex, RwLock};
 use crate::store::state::{restore, Grant, HistoryView, Snapshot, State, Summary};
 use crate::store::waiting::Latch;
-use crate::store::{LeaseId, StoreStatus};
-use crate::{Bytes, Registration, Scheduler};
+use crate::store::{LeaseId, Response, StoreStatus};
+use crate::{Bytes, Code, Error, Registration, Scheduler};
 
 /// Readers get a turn after this many entries.
 const STEP_ENTRIES: usize = 256;
+/// A short transaction may read megabytes, and every member holds the results of a whole batch. So
+/// beyond this many bytes, it keeps only the short ones.
+const RESULTS_BYTES_MAX: usize = 64 << 20;
+const SHORT_RESULT_BYTES_MAX: usize = 4 << 10;
 
 /// The state machine of a store. Programs need this type only to wrap it: see
 /// [`Store::start_with`](crate::Store::start_with). Its entries are [`Command`]s, and its results
@@ -151,11 +155,12 @@ impl ConcurrentStateMachine for StoreMachine {
 
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let (applied, lock) = (&self.applied, self.applied.state());
-        let mut results = Vec::with_capacity(entries.len());
+        let (mut results, mut room) = (Vec::with_capacity(entries.len()), RESULTS_BYTES_MAX);
         for step in entries.chunks(STEP_ENTRIES) {
             let mut state = lock.write();
             let (before, formation) = (state.keyspace.revision(), state.formation());
-            results.extend(step.iter().map(|entry| state.apply(entry.index, &entry.data)));
+            let all = step.iter().map(|entry| state.apply(entry.index, &entry.data));
+            results.extend(all.map(|result| keep_if_room(result, &mut room)));
 
             let mut current = applied.current.lock();
             current.summary = state.summary();
@@ -198,6 +203,17 @@ impl ConcurrentStateMachine for StoreMachine {
     }
 }
 
+fn keep_if_room(result: Bytes, room: &mut usize) -> Bytes {
+    if result.len() > SHORT_RESULT_BYTES_MAX.max(*room) {
+        let message =
+            "the transaction was applied, but its result was discarded: the transactions \
+                       in flight read too much at once";
+        return Response::encode(Err(Error::unknown(Code::Busy, message)));
+    }
+    *room = room.saturating_sub(result.len());
+    result
+}
+
 impl Drop for StoreMachine {
     fn drop(&mut self) {
         self.applied.ended.set();
@@ -232,6 +248,24 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use super::*;
+
+    #[test]
+    fn the_results_of_a_batch_are_bounded_and_a_discarded_one_has_an_unknown_outcome() {
+        use crate::store::{Command, Operation, Txn, VALUE_BYTES_MAX};
+        let scheduler = Scheduler::new().unwrap();
+        let mut machine = StoreMachine { applied: Arc::new(Applied::new()), scheduler };
+        let mut operations = vec![Operation::put("large", vec![7; VALUE_BYTES_MAX])];
+        operations.extend(vec![Operation::get("large"); 40]);
+        operations.push(Operation::get("absent"));
+        let entries = Vec::from_iter((1..).zip(operations).map(|(index, operation)| {
+            let command = Command::Txn { txn: Txn::from(operation), applied_index: 0 };
+            AppliedEntry::new(index, command.encode().unwrap())
+        }));
+        let results = machine.apply(&entries).unwrap();
+        assert!(results.iter().map(Bytes::len).sum::<usize>() <= RESULTS_BYTES_MAX);
+        let outcome = |at: usize| Response::decode(&results[at]).err().map(|error| error.outcome);
+        assert_eq!([1, 40, 41].map(outcome), [None, Some(crate::Outcome::Unknown), None]);
+    }
 
     #[test]
     fn nothing_that_the_scheduler_runs_waits_for_a_long_apply() {

@@ -27,7 +27,7 @@ use super::command::{decode, encode, unexpected_answer};
 use super::request::{handler_name, Answer, Freshness, Identity, Members, Request, WriteKind};
 use super::state::{State, Summary};
 use super::waiting::{detach, unless, Deadline, Latch};
-use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Response};
+use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Page, Query, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
@@ -130,7 +130,7 @@ impl Member {
         match request {
             Request::Write { command, kind } => self.write(command, *kind, timeout).await,
             // Boxed, so that the future of a write stays small.
-            _ => Box::pin(self.serve_in_parts(request, timeout, usize::MAX)).await,
+            _ => Box::pin(self.serve_in_parts(request, timeout, None)).await,
         }
     }
 
@@ -172,7 +172,7 @@ impl Member {
         &self,
         request: &Request,
         timeout: Duration,
-        part_bytes: usize,
+        part_bytes: Option<usize>,
     ) -> Result<Answer> {
         let deadline = Deadline::after(&self.scheduler, timeout);
         Ok(match request {
@@ -182,8 +182,10 @@ impl Member {
                     true => self.wait_replayed(deadline).await?,
                     false => self.reach(Freshness::Linearizable, deadline).await?,
                 }
-                let (applied, scheduler) = (&self.applied, &self.scheduler);
-                Answer::Range(reads::range(applied, scheduler, query, part_bytes).await?)
+                Answer::Range(match part_bytes {
+                    Some(bytes) => self.part_of_range(query, bytes, deadline).await?,
+                    None => reads::range(&self.applied, &self.scheduler, query, usize::MAX).await?,
+                })
             }
             Request::Changes { range, from, wait } => {
                 let end = Deadline::after(&self.scheduler, *wait);
@@ -217,6 +219,23 @@ impl Member {
         })
     }
 
+    /// For another process, which can ask for much more than this one can copy.
+    async fn part_of_range(&self, query: &Query, bytes: usize, end: Deadline<'_>) -> Result<Page> {
+        if let Some(page) = reads::short_range(&self.applied, query).await? {
+            return Ok(page);
+        }
+        let _permit = self.begin_long_read(end).await?;
+        reads::range(&self.applied, &self.scheduler, query, bytes).await
+    }
+
+    /// Waits for its turn, and leaves the event loop.
+    async fn begin_long_read(&self, end: Deadline<'_>) -> Result<Permit> {
+        let permit = end.limit(pin!(self.admission.admit_long_read())).await?;
+        let waited = "the read waited too long for earlier ones to complete";
+        let permit = permit.ok_or_else(|| self.timed_out(Outcome::Rejected, waited))??;
+        self.scheduler.sleep(Duration::ZERO).await.map(|()| permit)
+    }
+
     fn add_handlers(self: &Arc<Member>) -> Result<Vec<Registration>> {
         let (member, scheduler) = (Arc::downgrade(self), self.scheduler.clone());
         let serve = move |request, role| {
@@ -243,7 +262,15 @@ impl Member {
         let member = member.upgrade().ok_or_else(stopped)?;
         let (request, timeout): (Request, Duration) = decode(&request).ok_or_else(unknown)?;
         request.check_role(role)?;
-        member.serve_in_parts(&request, timeout, PART_BYTES).await.map(|answer| encode(&answer))
+        let answer = match &request {
+            // A reader adds nothing to the log, and so gives the other members no work.
+            Request::Write { command, .. } if role == ClientRole::Read => {
+                let deadline = Deadline::after(&member.scheduler, timeout);
+                member.inspect(deadline, |state| Answer::Write(state.read(command))).await
+            }
+            _ => member.serve_in_parts(&request, timeout, Some(PART_BYTES)).await,
+        };
+        answer.map(|answer| encode(&answer))
     }
 
     async fn admit(
@@ -305,6 +332,7 @@ impl Member {
         match freshness {
             Freshness::Replayed => self.wait_replayed(deadline).await,
             Freshness::BeforeWrite { bytes } if !self.caught_up.is_set() => {
+                let bytes = bytes.min(self.proposal_bytes_max);
                 let _permit = self.admit(bytes, WriteKind::Repeatable, deadline).await?;
                 Box::pin(self.catch_up(deadline)).await
             }
@@ -384,7 +412,7 @@ impl Member {
     /// A linearizable read that may take milliseconds.
     async fn inspect<T>(&self, end: Deadline<'_>, read: impl FnOnce(&State) -> T) -> Result<T> {
         self.reach(Freshness::Linearizable, end).await?;
-        self.scheduler.sleep(Duration::ZERO).await?;
+        let _permit = self.begin_long_read(end).await?;
         Ok(self.applied.read(&self.applied.state(), read).await)
     }
 

@@ -14,6 +14,20 @@ use crate::{Code, Error, Result, Scheduler};
 /// How many keys or changes a step examines.
 const FIRST_STEP: usize = 128;
 const LATER_STEP: usize = 2048;
+/// Copying this much takes about as long as the rest of a request.
+const SHORT_BYTES_MAX: usize = 16 << 10;
+
+/// `None` unless the first step completes the read, with an answer that is cheap to copy.
+pub(super) async fn short_range(applied: &Applied, query: &Query) -> Result<Option<Page>> {
+    query.range.check()?;
+    let read = |state: &State| {
+        let mut scan = state.keyspace.begin_scan(query)?;
+        scan.bytes_left = SHORT_BYTES_MAX;
+        let is_complete = state.keyspace.continue_scan(&mut scan, FIRST_STEP);
+        Ok((is_complete && scan.bytes_left > 0).then_some(scan.page))
+    };
+    applied.read(&applied.state(), read).await
+}
 
 /// Returns items of about `bytes_max`.
 pub(super) async fn range(

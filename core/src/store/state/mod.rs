@@ -110,6 +110,14 @@ impl State {
         }
     }
 
+    /// What `apply` would return for a transaction that only reads.
+    pub fn read(&self, data: &[u8]) -> Bytes {
+        Response::encode(Command::decode(data).and_then(|command| match command {
+            Command::Txn { txn, .. } => transaction::read(&txn, &self.keyspace).map(Response::Txn),
+            _ => Err(invalid("the command is no transaction")),
+        }))
+    }
+
     pub fn formation(&self) -> [u8; 16] {
         self.formation
     }

@@ -14,13 +14,12 @@ use crate::{Code, Error, Result};
 const COUNTED_KEYS_MAX: u64 = 1_000_000;
 /// A read checks the size of its result after this many keys.
 const STEP_KEYS: usize = 1024;
+const BUDGET: Budget = Budget { bytes: RESULT_BYTES_MAX, keys: COUNTED_KEYS_MAX };
 
 /// Leaves its changes uncommitted, also after an error.
 pub(super) fn execute(txn: &Txn, keyspace: &mut Keyspace, leases: &Leases) -> Result<TxnResult> {
-    let succeeded = txn.compares.iter().all(|compare| holds(compare, keyspace.get(&compare.key)));
-    let branch = if succeeded { &txn.then } else { &txn.otherwise };
+    let ((succeeded, branch), mut budget) = (choose_branch(txn, keyspace), BUDGET);
     let mut results = Vec::with_capacity(branch.len());
-    let mut budget = Budget { bytes: RESULT_BYTES_MAX, keys: COUNTED_KEYS_MAX };
     for operation in branch {
         results.push(match operation {
             Operation::Get(query) => get(keyspace, query, &mut budget)?,
@@ -37,6 +36,23 @@ pub(super) fn execute(txn: &Txn, keyspace: &mut Keyspace, leases: &Leases) -> Re
         });
     }
     Ok(TxnResult { succeeded, results, revision: keyspace.revision() })
+}
+
+/// Like `execute`, for a transaction that only reads.
+pub(super) fn read(txn: &Txn, keyspace: &Keyspace) -> Result<TxnResult> {
+    let ((succeeded, branch), mut budget) = (choose_branch(txn, keyspace), BUDGET);
+    let results = branch.iter().map(|operation| match operation {
+        Operation::Get(query) => get(keyspace, query, &mut budget),
+        _ => Err(invalid("the transaction writes")),
+    });
+    let results = results.collect::<Result<_>>()?;
+    Ok(TxnResult { succeeded, results, revision: keyspace.revision() })
+}
+
+/// Also returns whether the transaction succeeds.
+fn choose_branch<'a>(txn: &'a Txn, keyspace: &Keyspace) -> (bool, &'a [Operation]) {
+    let succeeded = txn.compares.iter().all(|compare| holds(compare, keyspace.get(&compare.key)));
+    (succeeded, if succeeded { &txn.then } else { &txn.otherwise })
 }
 
 /// Without its lease, the key of a lock would neither exclude others nor ever be deleted, and its
