@@ -257,6 +257,13 @@ impl Security {
         verified.map_err(|refusal| refusal.0)
     }
 
+    /// The client that a certificate with this URI name would be.
+    #[doc(hidden)] // The fuzzer uses it.
+    pub fn client_named(&self, name: &str) -> Option<ClientIdentity> {
+        let Subject::Client(client) = self.names.subject(name)? else { return None };
+        Some(client)
+    }
+
     /// The certificates of this node, as DER.
     #[doc(hidden)] // The fuzzer uses it.
     pub fn own_chain(&self) -> Vec<Vec<u8>> {

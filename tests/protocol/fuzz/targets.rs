@@ -17,6 +17,11 @@ use libraft::wire::{
 };
 use libraft::{generate_cluster_key, Credentials};
 
+#[path = "clients.rs"]
+mod clients;
+#[path = "raw_client.rs"]
+mod raw_client;
+
 /// The maximum frame length that a target may read.
 const FRAME_BYTES_MAX: usize = 1 << 20;
 
@@ -42,6 +47,15 @@ pub const TARGETS: &[Target] = &[
     Target { name: "messages", run: messages, seeds: message_seeds },
     Target { name: "parts", run: parts, seeds: message_seeds },
     Target { name: "snapshot", run: snapshot, seeds: snapshot_seeds },
+    // Read from clients:
+    Target { name: "client-name", run: clients::name, seeds: clients::name_seeds },
+    Target { name: "client-frames", run: clients::connection, seeds: clients::connection_seeds },
+    Target { name: "control", run: clients::control_request, seeds: clients::control_seeds },
+    Target { name: "store", run: clients::store_request, seeds: clients::store_seeds },
+    Target { name: "store-command", run: clients::command, seeds: clients::command_seeds },
+    Target { name: "catalog", run: clients::catalog_request, seeds: clients::catalog_seeds },
+    // Read by clients:
+    Target { name: "client-key", run: clients::key, seeds: clients::key_seeds },
 ];
 
 fn security() -> &'static Security {
