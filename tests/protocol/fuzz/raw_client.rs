@@ -146,7 +146,7 @@ pub mod store {
 
     /// Those that have only numbers.
     pub fn others() -> Vec<Vec<u8>> {
-        let mut all = [0_u32, 6, 7, 8, 9].map(|variant| encoded!((variant, TIMEOUT))).to_vec();
+        let mut all = [0_u32, 6, 7, 8].map(|variant| encoded!((variant, TIMEOUT))).to_vec();
         all.push(encoded!((4_u32, 3_u32, u64::MAX, Duration::MAX)));
         all.push(encoded!((5_u32, 1_u64, Duration::ZERO)));
         all
