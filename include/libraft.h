@@ -21,6 +21,7 @@
 //   libraft_node_ready                says whether the node can serve
 //   libraft_node_health               lists its problems
 //   libraft_node_close                stops the groups, and releases the data directory
+//   libraft_client_connect            reaches the groups from a process that is no member
 //
 // The rules below hold for all functions. After them come the constants, the types, and the
 // functions in alphabetical order. A program that was compiled with this header runs with every
@@ -118,6 +119,7 @@
 //   any call       LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_CANCELLED, LIBRAFT_ERR_BUSY
 //   of a group     LIBRAFT_ERR_FORMING, LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_STOPPED, or the failure
 //                  that has put the group out of service
+//   of a client    LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED, LIBRAFT_ERR_UNREACHABLE
 //
 //
 // CALLS
@@ -148,6 +150,18 @@
 //   int failed = libraft_group_take_snapshot(group, &how, &call, &error) ||
 //                libraft_call_get_number(call, &index, &error);
 //   libraft_call_free(call);
+//
+//
+// CLIENTS
+//
+// A CLIENT proposes to any group and queries it, from any process. It has no directory and no vote.
+// Get one from libraft_client_connect, or from libraft_node_client for groups on other nodes. A
+// query goes to the `query` callback of one member's state machine.
+//
+// If that member dies, hangs, loses its leader or gives up its replica, the client finds another.
+// It repeats a query, and any call that was rejected, until the timeout: by default 10 seconds. The
+// call then has the error of its last attempt, such as LIBRAFT_ERR_UNREACHABLE. Calls that are in
+// flight together take effect in any order. A child of fork needs a client of its own.
 //
 //
 // STRUCTS AND VALUES
@@ -273,7 +287,7 @@
 // The group is still forming: some of its initial members have not connected to each other
 // yet.
 #define LIBRAFT_ERR_FORMING 207
-// There is no such group on this node.
+// There is no such group on this node. For a client, on any node.
 #define LIBRAFT_ERR_GROUP_NOT_FOUND 301
 // The group already runs on this node.
 #define LIBRAFT_ERR_GROUP_EXISTS 302
@@ -332,6 +346,8 @@
 #define LIBRAFT_ERR_RESTORE_FAILED 505
 // `sync` of the state machine failed, and the group stopped on this node.
 #define LIBRAFT_ERR_SYNC_FAILED 506
+// `query` failed, or the state machine has none. The group continues.
+#define LIBRAFT_ERR_QUERY_FAILED 507
 // The address to listen on is in use.
 #define LIBRAFT_ERR_ADDRESS_IN_USE 601
 // An address has the wrong form, or its host name cannot be resolved.
@@ -607,9 +623,14 @@
 #define LIBRAFT_REQUEST_SAVE_SNAPSHOT 5
 // Replace the state by a snapshot. See libraft_restore_snapshot_callback.
 #define LIBRAFT_REQUEST_RESTORE_SNAPSHOT 6
+// Answer the query of a client. See libraft_query_callback.
+#define LIBRAFT_REQUEST_QUERY 7
 
 // A call that takes time, and then its result: see CALLS.
 typedef struct libraft_call libraft_call;
+
+// Calls the groups of a cluster, wherever they run: see CLIENTS.
+typedef struct libraft_client libraft_client;
 
 // Why a function or a call failed: see ERRORS.
 typedef struct libraft_error libraft_error;
@@ -636,7 +657,7 @@ typedef struct libraft_queue libraft_queue;
 // answered.
 typedef struct libraft_request libraft_request;
 
-// Takes the results of the entries of one apply request: see libraft_results_set.
+// Takes the results of one request to apply or to query: see libraft_results_set.
 typedef struct libraft_results libraft_results;
 
 // Yields the state that restore_snapshot reads. Valid until the request is answered. Its functions
@@ -712,14 +733,15 @@ typedef struct libraft_completion {
   int32_t outcome;
   // The details of a failure; NULL after success.
   const struct libraft_error *error;
-  // In a callback or a queue, a handle of the call for its getter. NULL for proposals and
-  // libraft_group_read_index, whose result is the completion.
+  // In a callback or a queue, a handle of the call for its getter. NULL for proposals, queries
+  // and libraft_group_read_index, whose result is the completion.
   struct libraft_call *call;
-  // The index of the proposed entry, or that of libraft_group_read_index.
+  // The index of the proposed entry, or that of libraft_group_read_index. 0 for a client.
   uint64_t index;
-  // The term of the proposed entry.
+  // The term of the proposed entry. 0 for a client.
   uint64_t term;
-  // What `apply` has set as the result of the proposed entry. No NUL follows it.
+  // What `apply` has set as the result of the proposed entry, or `query` as its answer. No
+  // NUL follows it.
   const void *result;
   size_t result_len;
   // The position of this completion among those of its call, from 0.
@@ -727,45 +749,6 @@ typedef struct libraft_completion {
   // How many completions the call has: 1, except for a batch.
   size_t count;
 } libraft_completion;
-
-// Which backup to find.
-typedef struct libraft_find_options {
-  size_t size;
-  // Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
-  // means no limit.
-  uint64_t before_seconds;
-  // Also reads the whole backup, and verifies the hash of each block.
-  int32_t verify;
-  int32_t reserved0;
-} libraft_find_options;
-
-// Called once for a call, with one completion, or with one for each entry of a batch, in order.
-typedef void (*libraft_completion_callback)(void *user_data,
-                                            const struct libraft_completion *const *completions,
-                                            size_t completions_count);
-
-// How a call is made: see CALLS.
-typedef struct libraft_call_options {
-  size_t size;
-  // The call ends after this long, retries included, with an error that says what it has waited
-  // for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
-  // time that is left, pass at least 1.
-  uint64_t timeout_ms;
-  // Gets the completion, on the completion thread of the node or the store: while it runs, other
-  // callbacks wait, and so do their calls' handles. It may run before the function that makes
-  // the call returns, and even inside it. That of a close, or of a call on an archive, runs on
-  // another thread, must not block, and may outlast a close.
-  libraft_completion_callback callback;
-  // Gets the completion, in place of a callback.
-  struct libraft_queue *queue;
-  // Passed on with the completion.
-  void *user_data;
-  // 1 if the callback takes only microseconds and never blocks. For proposals and
-  // libraft_group_read_index without a handle, the node's event loop then calls it, which saves
-  // a thread switch.
-  int32_t quick;
-  int32_t reserved0;
-} libraft_call_options;
 
 // One step of a membership change.
 typedef struct libraft_member_change {
@@ -783,6 +766,45 @@ typedef struct libraft_member_change {
   // until the old one is removed, and a removal or a demotion must then name one.
   const char *incarnation;
 } libraft_member_change;
+
+// Called once for a call, with one completion, or with one for each entry of a batch, in order.
+typedef void (*libraft_completion_callback)(void *user_data,
+                                            const struct libraft_completion *const *completions,
+                                            size_t completions_count);
+
+// How a call is made: see CALLS.
+typedef struct libraft_call_options {
+  size_t size;
+  // The call ends after this long, retries included, with an error that says what it has waited
+  // for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
+  // time that is left, pass at least 1.
+  uint64_t timeout_ms;
+  // Gets the completion, on the completion thread of the node, the store or the client: while it
+  // runs, other callbacks wait, and so do their calls' handles. It may run before the function
+  // that makes the call returns, and even inside it. That of a close, or of a call on an
+  // archive, runs on another thread, must not block, and may outlast a close.
+  libraft_completion_callback callback;
+  // Gets the completion, in place of a callback.
+  struct libraft_queue *queue;
+  // Passed on with the completion.
+  void *user_data;
+  // 1 if the callback takes only microseconds and never blocks. For proposals, queries and
+  // libraft_group_read_index without a handle, the thread that completes the call then runs it,
+  // which saves a thread switch.
+  int32_t quick;
+  int32_t reserved0;
+} libraft_call_options;
+
+// Which backup to find.
+typedef struct libraft_find_options {
+  size_t size;
+  // Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
+  // means no limit.
+  uint64_t before_seconds;
+  // Also reads the whole backup, and verifies the hash of each block.
+  int32_t verify;
+  int32_t reserved0;
+} libraft_find_options;
 
 // The leader of a group, as far as this node knows.
 typedef struct libraft_leader {
@@ -1082,6 +1104,15 @@ typedef int32_t (*libraft_restore_snapshot_callback)(void *user_data,
 // libraft_request_set_snapshot.
 typedef void (*libraft_release_snapshot_callback)(void *user_data, void *snapshot);
 
+// Answers libraft_client_query: set the answer with libraft_results_set, at position 0. The state
+// includes every entry that was committed before that call.
+//
+// It must change nothing, since it runs on one member only. No entries are applied until the
+// request is answered. A failure fails only this query, with LIBRAFT_ERR_QUERY_FAILED.
+typedef int32_t (*libraft_query_callback)(void *user_data, struct libraft_request *request,
+                                          const void *data, size_t data_len,
+                                          struct libraft_results *results);
+
 // The application's state machine: a table of callbacks.
 //
 // Each callback for a request returns one of these:
@@ -1090,7 +1121,7 @@ typedef void (*libraft_release_snapshot_callback)(void *user_data, void *snapsho
 // - LIBRAFT_PENDING: the program answers the request later, with libraft_request_complete.
 //   Everything that the callback was given stays valid until then.
 // - Any other number, such as 1 or -1: the request failed. The group then stops on this node; if
-//   the request was to prepare or save a snapshot, only the snapshot fails.
+//   the request was a query, or to prepare or save a snapshot, only that fails.
 //
 // A callback is finished when it answers. After a failed `open`, `apply`, `sync` or
 // `restore_snapshot`, the state machine gets no further work, and its replica keeps voting. If an
@@ -1116,7 +1147,8 @@ typedef struct libraft_state_machine {
   int32_t quick;
   // If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
   // and `release_snapshot`. Do not free the queue before the group is stopped. The thread that
-  // answers them must not block in a call of the group: it would wait for itself.
+  // answers them must not block in a call of the group: it would wait for itself. Answer a
+  // kind of request that you do not serve, such as a query, with a failure.
   struct libraft_queue *queue;
   // Required for on-disk state machines. May be NULL for others.
   libraft_open_callback open;
@@ -1137,6 +1169,8 @@ typedef struct libraft_state_machine {
   // the whole snapshot first.
   int32_t restores_asynchronously;
   int32_t reserved0;
+  // May be NULL: queries then fail.
+  libraft_query_callback query;
 } libraft_state_machine;
 
 // The status of a node.
@@ -1328,7 +1362,8 @@ typedef struct libraft_request_info {
   // For LIBRAFT_REQUEST_APPLY, the entries to apply; otherwise NULL.
   const struct libraft_entry *const *entries;
   size_t entries_count;
-  // For LIBRAFT_REQUEST_APPLY, takes the results of the entries; otherwise NULL.
+  // For LIBRAFT_REQUEST_APPLY, takes the results of the entries; for LIBRAFT_REQUEST_QUERY, the
+  // answer; otherwise NULL.
   struct libraft_results *results;
   // For LIBRAFT_REQUEST_SAVE_SNAPSHOT, the snapshot that the program prepared; NULL for an
   // in-memory state machine.
@@ -1337,6 +1372,9 @@ typedef struct libraft_request_info {
   struct libraft_snapshot_writer *writer;
   // For LIBRAFT_REQUEST_RESTORE_SNAPSHOT, yields the state; otherwise NULL.
   struct libraft_snapshot_reader *reader;
+  // For LIBRAFT_REQUEST_QUERY, the bytes that the client has sent; otherwise NULL.
+  const void *data;
+  size_t data_len;
 } libraft_request_info;
 
 // What libraft_queue_poll has taken out of a queue.
@@ -1476,6 +1514,52 @@ int32_t libraft_call_poll(struct libraft_call *call, uint64_t wait_ms, int32_t *
 
 // Blocks until a call has completed, and returns its code. Its callback may still be running.
 int32_t libraft_call_wait(struct libraft_call *call, struct libraft_error **error);
+
+// Changes the membership of any group, also of a store or the catalog, as a member does. It
+// needs the role `admin`. So a new node can add itself.
+int32_t libraft_client_change_membership(struct libraft_client *client, uint64_t group_id,
+                                         const struct libraft_member_change *changes,
+                                         size_t changes_count,
+                                         const struct libraft_call_options *how,
+                                         struct libraft_call **call, struct libraft_error **error);
+
+// Closes the client. Pending calls fail with LIBRAFT_ERR_CLOSED, and a proposal may still take
+// effect. By default the call has no timeout. Closing a closed client does nothing.
+int32_t libraft_client_close(struct libraft_client *client, const struct libraft_call_options *how,
+                             struct libraft_call **call, struct libraft_error **error);
+
+// Connects to a cluster as a client, and learns its other nodes. `addresses` are those of some
+// nodes, separated by commas; they need the option "clients_max". `client_key` is from
+// libraft_generate_client_key or `raftctl client-key`, or the path of a file that has it; NULL for
+// nodes whose connections are plain.
+//
+// Blocks until a node has answered, for about 10 seconds at most. Fails with
+// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+int32_t libraft_client_connect(const char *addresses, const char *client_key,
+                               struct libraft_client **client, struct libraft_error **error);
+
+// Frees the handle of a client. If the client is still open, this begins to close it.
+void libraft_client_free(struct libraft_client *client);
+
+// Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`.
+//
+// If the member fails after it has got the entry, the outcome is unknown, and the entry is not
+// sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the proposal
+// of a member does, and with LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result:
+// `result` of libraft_call_get_completion.
+int32_t libraft_client_propose(struct libraft_client *client, uint64_t group_id, const void *data,
+                               size_t data_len, const struct libraft_call_options *how,
+                               struct libraft_call **call, struct libraft_error **error);
+
+// A linearizable read: returns what the query callback of the group's state machine answers on
+// one member. It needs the role `read`.
+//
+// Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE, and with
+// LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result: `result` of
+// libraft_call_get_completion.
+int32_t libraft_client_query(struct libraft_client *client, uint64_t group_id, const void *data,
+                             size_t data_len, const struct libraft_call_options *how,
+                             struct libraft_call **call, struct libraft_error **error);
 
 // The name of a code, such as "NOT_LEADER" for LIBRAFT_ERR_NOT_LEADER. For LIBRAFT_OK it is "OK",
 // and for an unknown number "UNKNOWN". The string is static.
@@ -1671,6 +1755,12 @@ int32_t libraft_list_backups(const struct libraft_storage *archive,
 int32_t libraft_names_add(struct libraft_names *names, const char *name,
                           struct libraft_error **error);
 
+// A client for the groups of this node, and for all groups of its catalog, wherever they run.
+// It connects as this node, and so needs neither a key nor `clients_max`. Each call returns
+// another client, with connections of its own.
+int32_t libraft_node_client(struct libraft_node *node, struct libraft_client **client,
+                            struct libraft_error **error);
+
 // Stops all groups, and releases the data directory. Pending calls fail with
 // LIBRAFT_ERR_CLOSED. By default the call has no timeout. Closing a closed node does nothing.
 //
@@ -1797,8 +1887,8 @@ int32_t libraft_request_cancelled(const struct libraft_request *request);
 
 // Answers a request to a state machine: one for which a callback returned LIBRAFT_PENDING, or one
 // that a queue delivered. `code` is LIBRAFT_OK, or any other number for a failure. A failure stops
-// the group on this node; if the request was to prepare or save a snapshot, only the snapshot
-// fails. The request becomes invalid, with its entries, results, writer and reader.
+// the group on this node; if the request was a query, or to prepare or save a snapshot, only that
+// fails. The request becomes invalid, with its entries, data, results, writer and reader.
 int32_t libraft_request_complete(struct libraft_request *request, int32_t code,
                                  struct libraft_error **error);
 
@@ -1823,6 +1913,8 @@ int32_t libraft_request_set_snapshot(struct libraft_request *request, void *snap
 // `apply` was given. The caller that proposed the entry gets the result with its completion. An
 // entry without a result has an empty one. Setting a result again replaces it. Fails with
 // LIBRAFT_ERR_TOO_LARGE if the results of the request have more than 256 MiB together.
+//
+// The answer to a query is the result at position 0.
 int32_t libraft_results_set(struct libraft_results *results, size_t position, const void *data,
                             size_t data_len, struct libraft_error **error);
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use clap::Args;
-use libraft::control::Session;
-use libraft::{Code, ControlClient, Endpoints, Error, Result, Scheduler, Store};
+use libraft::control::{Endpoints, Session};
+use libraft::{Code, ControlClient, Error, Result, Scheduler, Store};
 
 use crate::timeout::OF_QUESTIONS;
 

@@ -19,7 +19,8 @@ pub mod store;
 mod types;
 
 pub use api::canceller::{CallLimits, Canceller};
-pub use api::control::{ControlClient, Endpoints};
+pub use api::client::Client;
+pub use api::control::{ControlClient, Router};
 pub use api::events::{EventStream, Events};
 pub use api::group::Group;
 pub use api::node::{Node, Registration};

@@ -44,7 +44,7 @@ impl RequestHandler for Generated {
                 std::io::copy(&mut reader, &mut std::io::sink()).unwrap();
                 reply.send(Ok(()))
             }
-            Request::Sync(_) | Request::SaveSnapshot(..) => unreachable!(),
+            Request::Sync(_) | Request::SaveSnapshot(..) | Request::Query(..) => unreachable!(),
         }
     }
 }

@@ -81,6 +81,7 @@ handles! {
     libraft_lookup: LookupObject, "lookup";
     libraft_catalog: calls::Catalog, "catalog";
     libraft_replica: ReplicaObject, "replica";
+    libraft_client: calls::Client, "client";
 }
 
 /// A handle that the program only borrows. Dropping this invalidates it.

@@ -55,7 +55,7 @@ enum class Code : std::int32_t {
   outcome_lost = LIBRAFT_ERR_OUTCOME_LOST,
   /// The group is still forming: some of its initial members have not connected to each other yet.
   forming = LIBRAFT_ERR_FORMING,
-  /// There is no such group on this node.
+  /// There is no such group on this node. For a client, on any node.
   group_not_found = LIBRAFT_ERR_GROUP_NOT_FOUND,
   /// The group already runs on this node.
   group_exists = LIBRAFT_ERR_GROUP_EXISTS,
@@ -113,6 +113,8 @@ enum class Code : std::int32_t {
   restore_failed = LIBRAFT_ERR_RESTORE_FAILED,
   /// `sync` of the state machine failed, and the group stopped on this node.
   sync_failed = LIBRAFT_ERR_SYNC_FAILED,
+  /// `query` failed, or the state machine has none. The group continues.
+  query_failed = LIBRAFT_ERR_QUERY_FAILED,
   /// The address to listen on is in use.
   address_in_use = LIBRAFT_ERR_ADDRESS_IN_USE,
   /// An address has the wrong form, or its host name cannot be resolved.

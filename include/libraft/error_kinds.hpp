@@ -53,7 +53,7 @@ class ClosedError final : public Error {
 /// The program's state machine failed. Correct it, and restart the group if it has stopped.
 /// `outcome` says whether the call may have taken effect. Codes: Code::apply_failed,
 /// Code::open_failed, Code::machine_ahead, Code::save_failed, Code::restore_failed,
-/// Code::sync_failed.
+/// Code::sync_failed, Code::query_failed.
 class StateMachineError final : public Error {
  public:
   explicit StateMachineError(Error error) : Error(std::move(error)) {}
@@ -131,6 +131,7 @@ class InternalError final : public Error {
     case Code::save_failed:
     case Code::restore_failed:
     case Code::sync_failed:
+    case Code::query_failed:
       throw StateMachineError(error);
     case Code::io:
     case Code::corrupted:

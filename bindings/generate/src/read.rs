@@ -25,6 +25,7 @@ const SOURCES: &[(&str, &str, Part)] = &[
     ("bindings/shared/src/calls/runtime.rs", CALLS, Part::Core),
     ("bindings/shared/src/calls/node.rs", CALLS, Part::Core),
     ("bindings/shared/src/calls/group.rs", CALLS, Part::Core),
+    ("bindings/shared/src/calls/client.rs", CALLS, Part::Core),
     ("bindings/shared/src/calls/backup.rs", CALLS, Part::Core),
     ("bindings/shared/src/calls/store.rs", CALLS, Part::Store),
     ("bindings/shared/src/calls/txn.rs", CALLS, Part::Store),

@@ -1,4 +1,4 @@
-//! The nodes and stores that are open. Each closes with its last reference, or with its runtime.
+//! The open nodes, stores and clients. Each closes with its last reference, or with its runtime.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use libraft::lock::{Condvar, Mutex};
 use libraft::process_local::ProcessLocal;
-use libraft::{Catalog, Code, Error, Group, GroupId, Node, Result, Store};
+use libraft::{Catalog, Client, Code, Error, Group, GroupId, Node, Result, Store};
 
 /// How long the end of a runtime waits for callbacks and disks. It then continues, as a crash does.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,9 +25,10 @@ struct Registry {
 pub enum Resource {
     Node(Node),
     Store(Store),
+    Client(Client),
 }
 
-/// Keeps a node or a store open. Its groups, watches and leases all hold it.
+/// Keeps a resource open. Its groups, clients, watches and leases all hold it.
 pub struct Open {
     key: (u64, u64),
     pub failures: Failures,
@@ -51,6 +52,10 @@ pub fn next_number() -> u64 {
 impl Open {
     pub fn number(&self) -> u64 {
         self.key.1
+    }
+
+    pub fn runtime(&self) -> u64 {
+        self.key.0
     }
 
     pub fn register(runtime: u64, resource: Resource) -> Result<Arc<Open>> {
@@ -92,6 +97,7 @@ fn begin_close(key: (u64, u64)) {
     let closing = match &resource {
         Resource::Node(node) => node.close(),
         Resource::Store(store) => store.close(),
+        Resource::Client(client) => client.close(),
     };
     // It is refused only in a forked child, which has a registry of its own.
     let _ = closing.on_complete_quick(move |_| {

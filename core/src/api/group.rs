@@ -4,6 +4,9 @@ use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures_channel::oneshot;
+
 use super::canceller::CallLimits;
 use super::events::Events;
 use super::pending::{Blocking, Pending};
@@ -11,7 +14,7 @@ use super::scheduler::Scheduler;
 use crate::backup::Backup;
 use crate::options::address::check_dialable;
 use crate::replica::{ChangeRequest, Event};
-use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle, Timers};
+use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle, Query, Timers};
 use crate::types::change::Change;
 use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};
@@ -129,6 +132,28 @@ impl Group {
             group.submit_read(timeout, callback)
         });
         read.without_effect()
+    }
+
+    /// Calls `query` of the state machine after a linearizable read. `timeout` is for that read.
+    pub(super) async fn query(self, data: Bytes, timeout: Duration) -> Result<Bytes> {
+        self.check_size("query", &data)?;
+        self.check_in_service()?;
+        let (sender, answer) = oneshot::channel();
+        let query = Query::new(&self.handle, data, sender)?;
+        let read = Pending::new(|callback| {
+            self.handle.reserve_continuation();
+            let (completion, timeout_ticks) =
+                (Call::Query { callback, query }, self.ticks(Some(timeout)));
+            let event = Event::ReadIndex { completion, timeout_ticks };
+            self.command(Command::Event { key: self.handle.key, event })
+        });
+        read.await?;
+        let interrupted = "the state machine has stopped, or is being restored";
+        let answer = answer.await.map_err(|_| Error::rejected(Code::Busy, interrupted))?;
+        answer.map_err(|error| {
+            let message = format!("query of group {} failed: {error}", self.group_id());
+            Error::rejected(Code::QueryFailed, message)
+        })
     }
 
     /// Waits before a retry. Completes when the group has formed, there is room for the proposal
@@ -491,18 +516,22 @@ impl Group {
     }
 
     fn check_proposal(&self, data: &[u8]) -> Result<()> {
-        let max = self.handle.options.proposal_bytes_max;
         if data.is_empty() {
             return Err(Error::rejected(
                 Code::EmptyProposal,
                 "a proposal needs at least one byte: the library's own entries are the empty ones",
             ));
         }
+        self.check_size("proposal", data)
+    }
+
+    fn check_size(&self, what: &str, data: &[u8]) -> Result<()> {
+        let max = self.handle.options.proposal_bytes_max;
         if data.len() as u64 > max {
             return Err(Error::rejected(
                 Code::TooLarge,
                 format!(
-                    "a proposal of {} bytes exceeds the limit of {max} (`proposal_bytes_max`)",
+                    "a {what} of {} bytes exceeds the limit of {max} (`proposal_bytes_max`)",
                     data.len()
                 ),
             ));

@@ -1,7 +1,8 @@
 //! What a program holds: a [`Node`](node::Node), its [`Group`](group::Group)s, their calls and
-//! their events. Operators reach them through [`control`].
+//! their events. Operators and each [`Client`](client::Client) reach them through [`control`].
 
 pub mod canceller;
+pub mod client;
 pub mod control;
 pub mod events;
 pub mod group;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::api::client::Client;
 use crate::api::control;
 use crate::api::group::Group;
 use crate::api::pending::{Blocking, Pending};
@@ -117,6 +118,15 @@ impl Node {
         let handle = &self.inner.handle;
         handle.check_process()?;
         Ok(handle.groups().into_iter().map(|group| Group::new(handle.clone(), group)).collect())
+    }
+
+    /// A client for the groups of this node, and for all groups of its catalog, wherever they run.
+    /// It connects as this node, and so needs neither a key nor `clients_max`. Each call returns
+    /// another client, with connections of its own.
+    ///
+    /// **Errors**: `ResourceExhausted`, `Closed`, `Forked`.
+    pub fn client(&self) -> Result<Client> {
+        Ok(Client::new(control::Router::of_node(self.scheduler()?, self.inner.handle.clone())))
     }
 
     /// Moves the leadership of all groups to other nodes, and keeps it away until [`Node::undrain`]

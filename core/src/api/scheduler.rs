@@ -20,7 +20,7 @@ use crate::runtime::{is_library_thread, Callback, Lane, TimerId, Timers};
 use crate::types::error::{Code, Error, Result};
 
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
-const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
+pub(super) const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// A clock, timers and an executor for short tasks: see
 /// [`Node::scheduler`](crate::Node::scheduler). Code that takes its time and its threads only from

@@ -70,7 +70,7 @@ impl Catalog {
             ..options
         };
         let machine = CatalogMachine { applied: applied.clone(), _handlers: handlers };
-        let machine = Machine::in_memory(machine).on_reserved_threads();
+        let machine = Machine::in_memory(machine).on_reserved_threads().private();
         let group = node.start_group(options, machine)?;
         let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, archive));
         started.get_or_init(|| Arc::downgrade(&agent));
@@ -214,7 +214,7 @@ fn add_handlers(
     started: &Arc<OnceLock<Weak<Agent>>>,
 ) -> Result<[Registration; 5]> {
     let (group_id, archive) = (options.group_id, options.backup_to.clone());
-    let [for_control, for_metrics, for_health, for_changes] = [(); 4].map(|()| {
+    let [for_control, for_metrics, for_health, for_changes, for_clients] = [(); 5].map(|()| {
         let started = started.clone();
         move || started.get().and_then(Weak::upgrade)
     });
@@ -233,10 +233,14 @@ fn add_handlers(
         |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");
     let health = move || for_health().map(|agent| agent.health()).unwrap_or_default();
     let check = move |steps: &[Change]| for_changes().map_or(Ok(()), |it| it.check_change(steps));
+    let placement = Arc::new(move |group_id| {
+        let record = for_clients()?.applied.state().record(group_id)?.to_public(group_id);
+        Some((record.generation, [record.members, record.leaving].concat()))
+    });
     Ok([
         node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
-        node.register(Handler::Catalog { group_id, archive })?,
+        node.register(Handler::Catalog { group_id, archive, placement })?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
         node.register(Handler::Health(Arc::new(health)))?,
     ])

@@ -21,6 +21,7 @@
 //!   process neither starts nor deletes it, and the directory stays locked until the process ends.
 //!   So it is after a factory's `delete` has failed asynchronously.
 //! - A failed save is repeated. So is a synchronous restore that could not read its snapshot.
+//! - A failed `query` fails only its call.
 
 use std::cell::Cell;
 use std::fmt;
@@ -68,7 +69,7 @@ pub enum MachineKind {
 }
 
 /// Why a callback failed. The group then stops on this node, and its error contains the message. If
-/// a snapshot could not be prepared or saved, only the snapshot fails.
+/// a snapshot could not be prepared or saved, or a query answered, only that fails.
 #[derive(Clone, Debug)]
 pub struct MachineError {
     /// What went wrong, for the error of the group and the log.
@@ -81,6 +82,11 @@ impl MachineError {
     /// compile: for strings, boxed errors and `anyhow::Error`.
     pub fn new(message: impl fmt::Display) -> MachineError {
         MachineError { message: message.to_string(), is_synchronous: false }
+    }
+
+    /// The answer of a state machine that takes no queries.
+    pub fn no_query() -> MachineError {
+        MachineError::new("the state machine has no `query`")
     }
 
     /// Declares that a request which is answered later has left no work running: it never began, or

@@ -32,6 +32,8 @@ pub enum Request {
     SaveSnapshot(Box<dyn SnapshotWriter>, Reply<Saved>),
     /// For every kind. The reader fails once the request is answered.
     RestoreSnapshot(SnapshotReader, Reply<()>),
+    /// For every kind, if a client asks. See [`MachineError::no_query`].
+    Query(Bytes, Reply<Bytes>),
 }
 
 impl fmt::Debug for Request {
@@ -45,6 +47,7 @@ impl fmt::Debug for Request {
             Request::RestoreSnapshot(reader, _) => {
                 write!(f, "RestoreSnapshot({:?})", reader.info())
             }
+            Request::Query(..) => f.write_str("Query"),
         }
     }
 }
@@ -123,6 +126,7 @@ pub enum RequestKind {
     PrepareSnapshot = 4,
     SaveSnapshot = 5,
     RestoreSnapshot = 6,
+    Query = 7,
 }
 
 impl RequestKind {
@@ -135,6 +139,7 @@ impl RequestKind {
             RequestKind::PrepareSnapshot => "prepare_snapshot",
             RequestKind::SaveSnapshot => "save_snapshot",
             RequestKind::RestoreSnapshot => "restore_snapshot",
+            RequestKind::Query => "query",
         }
     }
 }
@@ -146,6 +151,7 @@ pub enum Argument {
     Entries(Vec<AppliedEntry>),
     Writer(Box<dyn SnapshotWriter>),
     Reader(SnapshotReader),
+    Data(Bytes),
 }
 
 /// The reply of a request of any kind. A binding keeps it until the program has answered.
@@ -154,6 +160,7 @@ pub enum AnyReply {
     Opened(Reply<Opened>),
     Applied(Reply<Vec<Bytes>>),
     Prepared(Reply<Box<dyn SnapshotSaver>>),
+    Queried(Reply<Bytes>),
     /// The answer has no value.
     Done(Reply<()>),
 }
@@ -177,6 +184,7 @@ impl Request {
                 let reader = SnapshotReader::new(reader.info(), Cancellable::new(reader, by));
                 Request::RestoreSnapshot(reader, reply.cancelled_by(by).of_caller(caller))
             }
+            Request::Query(data, reply) => Request::Query(data, reply.cancelled_by(by)),
         }
     }
 
@@ -200,6 +208,9 @@ impl Request {
             Request::RestoreSnapshot(reader, reply) => {
                 (RequestKind::RestoreSnapshot, Argument::Reader(reader), AnyReply::Done(reply))
             }
+            Request::Query(data, reply) => {
+                (RequestKind::Query, Argument::Data(data), AnyReply::Queried(reply))
+            }
         }
     }
 }
@@ -210,6 +221,7 @@ impl AnyReply {
             AnyReply::Opened(reply) => reply.cancellation(),
             AnyReply::Applied(reply) => reply.cancellation(),
             AnyReply::Prepared(reply) => reply.cancellation(),
+            AnyReply::Queried(reply) => reply.cancellation(),
             AnyReply::Done(reply) => reply.cancellation(),
         }
     }
@@ -219,6 +231,7 @@ impl AnyReply {
             AnyReply::Opened(reply) => reply.send(Err(error)),
             AnyReply::Applied(reply) => reply.send(Err(error)),
             AnyReply::Prepared(reply) => reply.send(Err(error)),
+            AnyReply::Queried(reply) => reply.send(Err(error)),
             AnyReply::Done(reply) => reply.send(Err(error)),
         }
     }

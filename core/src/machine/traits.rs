@@ -19,7 +19,8 @@ use crate::types::ids::Index;
 ///
 /// **Threads**: the library's apply threads call the methods, one call at a time.
 ///
-/// **Panics**: a panic counts as an error of the method, and of every later call.
+/// **Panics**: a panic counts as an error of the method, and, except in `query`, of every later
+/// call.
 #[diagnostic::on_unimplemented(
     note = "pass the other kinds as `Machine::concurrent(..)`, `Machine::on_disk(..)` or \
             `Machine::deferred(..)`"
@@ -39,6 +40,15 @@ pub trait StateMachine: Send + 'static {
     /// Replaces the state with the saved one that `reader` yields. An error stops the group on
     /// this node, unless the snapshot storage caused it: the restore is then repeated.
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
+
+    /// Answers the [`query`](crate::Client::query) of a client. The state includes every entry that
+    /// was committed before that call.
+    ///
+    /// It must change nothing, since it runs on one member only. Entries wait until it returns. An
+    /// error or a panic fails only this query.
+    fn query(&self, _data: &[u8]) -> MachineResult<Bytes> {
+        Err(MachineError::no_query())
+    }
 
     /// Whether `apply` takes microseconds and never blocks. The node's event loop then calls it
     /// directly, which saves two thread switches. Asked once, when the group starts.
@@ -65,6 +75,11 @@ pub trait ConcurrentStateMachine: Send + 'static {
 
     /// See [`StateMachine::restore_snapshot`].
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
+
+    /// See [`StateMachine::query`].
+    fn query(&self, _data: &[u8]) -> MachineResult<Bytes> {
+        Err(MachineError::no_query())
+    }
 
     /// See [`StateMachine::quick`].
     fn quick(&self) -> bool {
@@ -123,6 +138,11 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// and switch with a rename or a transaction.
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
 
+    /// See [`StateMachine::query`].
+    fn query(&self, _data: &[u8]) -> MachineResult<Bytes> {
+        Err(MachineError::no_query())
+    }
+
     /// See [`StateMachine::quick`].
     fn quick(&self) -> bool {
         false
@@ -155,6 +175,7 @@ impl PreparedSnapshot for Vec<u8> {
 pub struct Machine {
     pub(crate) handler: Box<dyn RequestHandler>,
     pub(crate) pool: ThreadPool,
+    pub(crate) is_private: bool,
 }
 
 /// The threads that call a state machine.
@@ -182,7 +203,7 @@ impl Machine {
 
     /// A state machine of any kind that may answer later, from another thread or a task.
     pub fn deferred(handler: impl RequestHandler) -> Machine {
-        Machine { handler: Box::new(handler), pool: ThreadPool::Common }
+        Machine { handler: Box::new(handler), pool: ThreadPool::Common, is_private: false }
     }
 
     /// Has its callbacks run on threads that only such state machines share, so that slow or
@@ -190,6 +211,12 @@ impl Machine {
     /// threads, so its callbacks must be short.
     pub fn on_reserved_threads(self) -> Machine {
         Machine { pool: ThreadPool::Reserved, ..self }
+    }
+
+    /// Refuses the proposals and queries of [`Client`](crate::Client)s, as stores and the catalog
+    /// do. Clients then reach it only through a [handler](crate::Node::add_client_handler).
+    pub fn private(self) -> Machine {
+        Machine { is_private: true, ..self }
     }
 }
 
@@ -217,11 +244,20 @@ impl<M> Guarded<M> {
     }
 
     fn call<T>(&mut self, method: impl FnOnce(&mut M) -> MachineResult<T>) -> MachineResult<T> {
-        if let Some(panic) = &self.panic {
-            return Err(MachineError::new(format!("in an earlier call, {panic}")));
-        }
+        self.check()?;
         let result = catch_panic(|| method(&mut self.machine));
         result.inspect_err(|panic| self.panic = Some(panic.clone()))?
+    }
+
+    /// For a method that changes nothing, so that its panic leaves the state intact.
+    fn read<T>(&self, method: impl FnOnce(&M) -> MachineResult<T>) -> MachineResult<T> {
+        self.check()?;
+        catch_panic(|| method(&self.machine))?
+    }
+
+    fn check(&self) -> MachineResult<()> {
+        let failed = |panic| Err(MachineError::new(format!("in an earlier call, {panic}")));
+        self.panic.as_ref().map_or(Ok(()), failed)
     }
 }
 
@@ -263,6 +299,7 @@ impl<M: StateMachine> RequestHandler for InMemory<M> {
             Request::RestoreSnapshot(mut reader, reply) => {
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
+            Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
             Request::Sync(_) | Request::PrepareSnapshot(_) => refuse(request),
         }
     }
@@ -296,6 +333,7 @@ impl<M: ConcurrentStateMachine> RequestHandler for Concurrent<M> {
             Request::RestoreSnapshot(mut reader, reply) => {
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
+            Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
             Request::Sync(_) | Request::SaveSnapshot(..) => refuse(request),
         }
     }
@@ -332,6 +370,7 @@ impl<M: OnDiskStateMachine> RequestHandler for OnDisk<M> {
             Request::RestoreSnapshot(mut reader, reply) => {
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
+            Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
             Request::SaveSnapshot(..) => refuse(request),
         }
     }

@@ -10,9 +10,10 @@ use super::calls::completions::Callback;
 use crate::diagnostics::metrics::Metric;
 use crate::os::lock::Mutex;
 use crate::types::change::Change;
+use crate::types::charter::Generation;
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::GroupId;
+use crate::types::ids::{GroupId, NodeId};
 use crate::types::problem::Problem;
 use crate::types::storage::Storage;
 
@@ -22,6 +23,8 @@ pub(crate) type ControlHandler =
 /// Ends a call that has begun, unless it has completed.
 pub(crate) type Cancel = Box<dyn FnOnce() + Send>;
 type ChangeCheck = Arc<dyn Fn(&[Change]) -> Result<()> + Send + Sync>;
+/// The generation and the nodes of a group, as far as this node's replica of the catalog knows.
+type Placement = Arc<dyn Fn(GroupId) -> Option<(Generation, Vec<NodeId>)> + Send + Sync>;
 pub(crate) type MetricsHandler = Arc<dyn Fn() -> Vec<Metric> + Send + Sync>;
 
 /// See the module. A handler is the program's code, so it is neither called nor dropped under the
@@ -51,6 +54,7 @@ pub(crate) enum Handler {
     Catalog {
         group_id: GroupId,
         archive: Option<Arc<dyn Storage>>,
+        placement: Placement,
     },
     Health(Arc<dyn Fn() -> HealthReport + Send + Sync>),
 }
@@ -120,6 +124,14 @@ impl Handlers {
             Handler::Catalog { archive, .. } => archive.clone(),
             _ => None,
         })
+    }
+
+    pub(crate) fn placement(&self, group_id: GroupId) -> Option<(Generation, Vec<NodeId>)> {
+        let placement = self.0.lock().handlers.values().find_map(|handler| match handler {
+            Handler::Catalog { placement, .. } => Some(placement.clone()),
+            _ => None,
+        });
+        placement?(group_id)
     }
 
     pub(super) fn health(&self) -> HealthReport {

@@ -44,9 +44,12 @@ mod watched_store;
 
 pub(crate) use alarms::Alarm;
 pub(crate) use calls::completions::{Batch, Call, Callback};
+#[doc(hidden)]
+pub use calls::group_handle::Fitness;
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
 pub(crate) use calls::history::PastEvent;
 pub(crate) use calls::inbox::Command;
+pub(crate) use calls::query::Query;
 pub(crate) use calls::subscriptions::Subscription;
 pub(crate) use control::{Admitted, Origin};
 #[doc(hidden)]

@@ -159,7 +159,7 @@ impl Security {
         Ok(Security::with(Current::of_node(credentials, &names, node_id)?, node_id))
     }
 
-    /// The credentials of a client: see [`Endpoints::new`](crate::Endpoints::new).
+    /// The credentials of a client: see [`Client::connect`](crate::Client::connect).
     ///
     /// **Errors**: `InvalidArgument`, with the reason, if they are unusable.
     pub fn of_client(client_key: &str) -> Result<Security> {

@@ -79,7 +79,7 @@ impl Store {
     ///
     /// `addresses` are those of some members, whose nodes need `clients_max`. The client learns the
     /// others, and goes to another one when its own dies, hangs or has no leader. Watches, leases
-    /// and locks continue there. See [`Endpoints::new`](crate::Endpoints::new) for `client_key`.
+    /// and locks continue there. See [`Client::connect`](crate::Client::connect) for `client_key`.
     ///
     /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`, `HandshakeRefused`;
     /// `InvalidArgument` for the key, or `AddressInvalid`.
@@ -89,11 +89,9 @@ impl Store {
         group_id: GroupId,
     ) -> Result<Store> {
         let addresses = Vec::from_iter(addresses.into_iter().map(Into::into));
-        let client_key = client_key.to_string();
-        // A forked child shares nothing, since a thread of its parent may have held a lock.
-        let remote = move || Remote::new(addresses.clone(), &client_key, group_id);
-        let client = remote()?.open()?;
-        Ok(Store::new(client, Some(Arc::new(move |is_closing| remote()?.reopen(is_closing)))))
+        let remote = Remote { addresses, client_key: client_key.to_string(), group_id };
+        let client = remote.open()?;
+        Ok(Store::new(client, Some(Arc::new(move |is_closing| remote.reopen(is_closing)))))
     }
 
     /// Starts a store as a group of the program's own node, beside any other groups. Returns at

@@ -36,7 +36,6 @@ pub(super) enum Request {
     Leases,
     Health,
     Metrics,
-    Members,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,15 +74,6 @@ pub(super) enum Answer {
     Leases(Vec<LeaseId>),
     Health(Health),
     Metrics(String),
-    Members(Members),
-}
-
-/// What a client of another host needs in order to choose a member.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Members {
-    pub addresses: Vec<String>,
-    /// Whether the member that answers has a leader and its state.
-    pub is_ready: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -98,12 +88,12 @@ impl Request {
     /// **Errors**: `PermissionDenied` unless a client with this role may ask for it.
     pub fn check_role(&self, role: ClientRole) -> Result<()> {
         use Command::{Grant, Renew, Revoke, Txn};
-        use Request::{Changes, Health, Lease, Leases, Members, Metrics, Range, Status};
+        use Request::{Changes, Health, Lease, Leases, Metrics, Range, Status};
         role.check(match self {
             // This spares the attached processes the decoding of their commands.
             _ if role == ClientRole::Admin => role,
             Range(_) | Changes { .. } | Status(_) | Lease(_) | Leases => ClientRole::Read,
-            Health | Metrics | Members => ClientRole::Read,
+            Health | Metrics => ClientRole::Read,
             Request::Write { command, kind } => match Command::decode(command)? {
                 Revoke(_) => ClientRole::Write,
                 Renew(ids) if ids.len() <= RENEWALS_MAX => ClientRole::Write,

@@ -68,7 +68,7 @@ pub enum Code {
     Forming = 207,
 
     // 3xx: groups and membership.
-    /// There is no such group on this node.
+    /// There is no such group on this node. For a client, on any node.
     GroupNotFound = 301,
     /// The group already runs on this node.
     GroupExists = 302,
@@ -131,6 +131,8 @@ pub enum Code {
     RestoreFailed = 505,
     /// `sync` of the state machine failed, and the group stopped on this node.
     SyncFailed = 506,
+    /// `query` failed, or the state machine has none. The group continues.
+    QueryFailed = 507,
 
     // 6xx: the network.
     /// The address to listen on is in use.
@@ -419,6 +421,7 @@ impl Code {
         Code::SaveFailed,
         Code::RestoreFailed,
         Code::SyncFailed,
+        Code::QueryFailed,
         Code::AddressInUse,
         Code::AddressInvalid,
         Code::Unreachable,
@@ -486,7 +489,8 @@ impl Code {
             | Code::MachineAhead
             | Code::SaveFailed
             | Code::RestoreFailed
-            | Code::SyncFailed => ErrorKind::StateMachine,
+            | Code::SyncFailed
+            | Code::QueryFailed => ErrorKind::StateMachine,
             Code::Io
             | Code::Corrupted
             | Code::DirectoryInUse

@@ -224,7 +224,8 @@ impl FrameReader {
         self.frame_bytes = HEADER_BYTES;
         if self.buffer.starts_with(&TLS_ALERT) {
             return Err(WireError::new(
-                "it requires TLS, and this node has neither `cluster_key` nor `certificate`",
+                "it requires TLS: a node needs `cluster_key` or `certificate`, and a client \
+                 `client_key`",
             ));
         }
         let Some(header) = self.buffer.first_chunk::<HEADER_BYTES>() else {

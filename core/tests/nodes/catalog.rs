@@ -17,6 +17,7 @@ use crate::support::{
     take_snapshot, Behaviour, Folder, Messages, Probe, TIMEOUT,
 };
 
+mod clients;
 mod recovery;
 
 const CATALOG: GroupId = 1;

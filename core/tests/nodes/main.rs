@@ -11,6 +11,7 @@ mod budget;
 mod calls;
 mod catalog;
 mod checkpoint_stores;
+mod clients;
 mod comparisons;
 mod completions;
 mod control;

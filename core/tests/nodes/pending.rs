@@ -77,6 +77,7 @@ fn name(request: &Request) -> &'static str {
         Request::Open(_) => "open",
         Request::Apply(_) => "apply",
         Request::Sync(_) => "sync",
+        Request::Query(..) => "query",
         Request::PrepareSnapshot(_) => "prepare",
         Request::SaveSnapshot(..) => "save",
         Request::RestoreSnapshot(..) => "restore",
@@ -93,6 +94,7 @@ pub fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
             request.reply.send(Ok(entries));
         }
         Request::Sync(reply) => reply.send(Ok(())),
+        Request::Query(data, reply) => reply.send(Ok(data)),
         Request::PrepareSnapshot(reply) => reply.send(Ok(View(state.clone()).into_saver())),
         Request::SaveSnapshot(mut writer, reply) => {
             reply.send(write(state, &mut *writer).map(|()| writer.finish()))

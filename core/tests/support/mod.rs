@@ -204,6 +204,12 @@ impl StateMachine for Recorder {
         Ok(results)
     }
 
+    /// Its entries, joined by `data`.
+    fn query(&self, data: &[u8]) -> MachineResult<Bytes> {
+        assert!(data != b"panic", "a bug");
+        Ok(self.view().entries.join(data).into())
+    }
+
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         self.view().save(writer)
     }

@@ -24,14 +24,15 @@ pub struct libraft_completion {
     pub outcome: i32,
     /// The details of a failure; NULL after success.
     pub error: *const libraft_error,
-    /// In a callback or a queue, a handle of the call for its getter. NULL for proposals and
-    /// libraft_group_read_index, whose result is the completion.
+    /// In a callback or a queue, a handle of the call for its getter. NULL for proposals, queries
+    /// and libraft_group_read_index, whose result is the completion.
     pub call: *mut libraft_call,
-    /// The index of the proposed entry, or that of libraft_group_read_index.
+    /// The index of the proposed entry, or that of libraft_group_read_index. 0 for a client.
     pub index: u64,
-    /// The term of the proposed entry.
+    /// The term of the proposed entry. 0 for a client.
     pub term: u64,
-    /// What `apply` has set as the result of the proposed entry. No NUL follows it.
+    /// What `apply` has set as the result of the proposed entry, or `query` as its answer. No
+    /// NUL follows it.
     pub result: *const c_void,
     pub result_len: usize,
     /// The position of this completion among those of its call, from 0.

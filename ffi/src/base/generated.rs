@@ -171,7 +171,7 @@ pub const LIBRAFT_ERR_OUTCOME_LOST: i32 = 206;
 /// yet.
 pub const LIBRAFT_ERR_FORMING: i32 = 207;
 
-/// There is no such group on this node.
+/// There is no such group on this node. For a client, on any node.
 pub const LIBRAFT_ERR_GROUP_NOT_FOUND: i32 = 301;
 
 /// The group already runs on this node.
@@ -253,6 +253,9 @@ pub const LIBRAFT_ERR_RESTORE_FAILED: i32 = 505;
 
 /// `sync` of the state machine failed, and the group stopped on this node.
 pub const LIBRAFT_ERR_SYNC_FAILED: i32 = 506;
+
+/// `query` failed, or the state machine has none. The group continues.
+pub const LIBRAFT_ERR_QUERY_FAILED: i32 = 507;
 
 /// The address to listen on is in use.
 pub const LIBRAFT_ERR_ADDRESS_IN_USE: i32 = 601;
@@ -343,6 +346,7 @@ pub fn code_name(code: i32) -> &'static CStr {
         LIBRAFT_ERR_SAVE_FAILED => c"SAVE_FAILED",
         LIBRAFT_ERR_RESTORE_FAILED => c"RESTORE_FAILED",
         LIBRAFT_ERR_SYNC_FAILED => c"SYNC_FAILED",
+        LIBRAFT_ERR_QUERY_FAILED => c"QUERY_FAILED",
         LIBRAFT_ERR_ADDRESS_IN_USE => c"ADDRESS_IN_USE",
         LIBRAFT_ERR_ADDRESS_INVALID => c"ADDRESS_INVALID",
         LIBRAFT_ERR_UNREACHABLE => c"UNREACHABLE",
@@ -1298,6 +1302,25 @@ pub unsafe extern "C" fn libraft_remove_backups(
     }
 }
 
+/// A client for the groups of this node, and for all groups of its catalog, wherever they run.
+/// It connects as this node, and so needs neither a key nor `clients_max`. Each call returns
+/// another client, with connections of its own.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_client(
+    node: *mut libraft_node,
+    client: *mut *mut libraft_client,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let node = crate::handle::get(node)?;
+            Out::required(client, "client")?.set(crate::handle::insert(node.client()?)?);
+            Ok(())
+        })
+    }
+}
+
 /// Moves the leadership of all groups to other nodes, and keeps it away until
 /// libraft_node_undrain or a restart. The node keeps its votes. Completes when it leads no
 /// group that has another voter.
@@ -1697,6 +1720,98 @@ pub unsafe extern "C" fn libraft_group_stop(
         boundary::call(error, || {
             let group = crate::handle::get(group)?;
             submit::call(group.stop(), how, call)
+        })
+    }
+}
+
+/// Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`.
+///
+/// If the member fails after it has got the entry, the outcome is unknown, and the entry is not
+/// sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the proposal
+/// of a member does, and with LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result:
+/// `result` of libraft_call_get_completion.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_client_propose(
+    client: *mut libraft_client,
+    group_id: u64,
+    data: *const c_void,
+    data_len: usize,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let client = crate::handle::get(client)?;
+            let data = boundary::copy(data, data_len, "data")?;
+            submit::call_with_bytes(client.propose(group_id, data), how, call)
+        })
+    }
+}
+
+/// A linearizable read: returns what the query callback of the group's state machine answers on
+/// one member. It needs the role `read`.
+///
+/// Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE, and with
+/// LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result: `result` of
+/// libraft_call_get_completion.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_client_query(
+    client: *mut libraft_client,
+    group_id: u64,
+    data: *const c_void,
+    data_len: usize,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let client = crate::handle::get(client)?;
+            let data = boundary::copy(data, data_len, "data")?;
+            submit::call_with_bytes(client.query(group_id, data), how, call)
+        })
+    }
+}
+
+/// Changes the membership of any group, also of a store or the catalog, as a member does. It
+/// needs the role `admin`. So a new node can add itself.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_client_change_membership(
+    client: *mut libraft_client,
+    group_id: u64,
+    changes: *const libraft_member_change,
+    changes_count: usize,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let client = crate::handle::get(client)?;
+            let changes = boundary::read_array(changes, changes_count)?;
+            submit::call(client.change_membership(group_id, changes), how, call)
+        })
+    }
+}
+
+/// Closes the client. Pending calls fail with LIBRAFT_ERR_CLOSED, and a proposal may still take
+/// effect. By default the call has no timeout. Closing a closed client does nothing.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_client_close(
+    client: *mut libraft_client,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let client = crate::handle::get(client)?;
+            submit::call(client.close(), how, call)
         })
     }
 }

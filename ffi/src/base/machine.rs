@@ -5,7 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use libraft::ids::GroupId;
 use libraft::machine::{
-    MachineKind, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
+    MachineError, MachineKind, Reply, Request, RequestHandler, Saved, SnapshotSaver,
+    SnapshotWriter, StateGuard,
 };
 use libraft::Result;
 
@@ -14,8 +15,8 @@ use crate::base::libraft_destroy_callback;
 use crate::base::queue::{libraft_queue, QueueObject};
 use crate::base::request::{
     libraft_entry, libraft_request, libraft_request_info, RequestObject, LIBRAFT_REQUEST_APPLY,
-    LIBRAFT_REQUEST_OPEN, LIBRAFT_REQUEST_PREPARE_SNAPSHOT, LIBRAFT_REQUEST_RESTORE_SNAPSHOT,
-    LIBRAFT_REQUEST_SAVE_SNAPSHOT, LIBRAFT_REQUEST_SYNC,
+    LIBRAFT_REQUEST_OPEN, LIBRAFT_REQUEST_PREPARE_SNAPSHOT, LIBRAFT_REQUEST_QUERY,
+    LIBRAFT_REQUEST_RESTORE_SNAPSHOT, LIBRAFT_REQUEST_SAVE_SNAPSHOT, LIBRAFT_REQUEST_SYNC,
 };
 use crate::base::results::libraft_results;
 use crate::base::snapshot::{libraft_snapshot_reader, libraft_snapshot_writer};
@@ -98,6 +99,21 @@ pub type libraft_restore_snapshot_callback = Option<
     ) -> i32,
 >;
 
+/// Answers libraft_client_query: set the answer with libraft_results_set, at position 0. The state
+/// includes every entry that was committed before that call.
+///
+/// It must change nothing, since it runs on one member only. No entries are applied until the
+/// request is answered. A failure fails only this query, with LIBRAFT_ERR_QUERY_FAILED.
+pub type libraft_query_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        data: *const c_void,
+        data_len: usize,
+        results: *mut libraft_results,
+    ) -> i32,
+>;
+
 /// Frees a view that prepare_snapshot made. Called exactly once for each view, whether it was saved
 /// or not. This may happen inside a call of the program to libraft_request_complete or
 /// libraft_request_set_snapshot.
@@ -112,7 +128,7 @@ pub type libraft_release_snapshot_callback =
 /// - LIBRAFT_PENDING: the program answers the request later, with libraft_request_complete.
 ///   Everything that the callback was given stays valid until then.
 /// - Any other number, such as 1 or -1: the request failed. The group then stops on this node; if
-///   the request was to prepare or save a snapshot, only the snapshot fails.
+///   the request was a query, or to prepare or save a snapshot, only that fails.
 ///
 /// A callback is finished when it answers. After a failed `open`, `apply`, `sync` or
 /// `restore_snapshot`, the state machine gets no further work, and its replica keeps voting. If an
@@ -140,7 +156,8 @@ pub struct libraft_state_machine {
     pub quick: i32,
     /// If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
     /// and `release_snapshot`. Do not free the queue before the group is stopped. The thread that
-    /// answers them must not block in a call of the group: it would wait for itself.
+    /// answers them must not block in a call of the group: it would wait for itself. Answer a
+    /// kind of request that you do not serve, such as a query, with a failure.
     pub queue: *mut libraft_queue,
     /// Required for on-disk state machines. May be NULL for others.
     pub open: libraft_open_callback,
@@ -161,6 +178,8 @@ pub struct libraft_state_machine {
     /// the whole snapshot first.
     pub restores_asynchronously: i32,
     pub reserved0: i32,
+    /// May be NULL: queries then fail.
+    pub query: libraft_query_callback,
 }
 
 /// The program's state machine. Requests and prepared snapshots keep it alive, so `destroy` runs
@@ -255,7 +274,8 @@ fn check_no_callbacks(table: &libraft_state_machine) -> Result<()> {
         || table.sync.is_some()
         || table.prepare_snapshot.is_some()
         || table.save_snapshot.is_some()
-        || table.restore_snapshot.is_some();
+        || table.restore_snapshot.is_some()
+        || table.query.is_some();
     if any || table.quick != 0 {
         return Err(boundary::invalid(
             "a state machine with a queue must not have callbacks for requests, nor be quick",
@@ -321,6 +341,9 @@ impl Machine {
                 LIBRAFT_REQUEST_RESTORE_SNAPSHOT => {
                     table.restore_snapshot.map(|restore| restore(user_data, request, info.reader))
                 }
+                LIBRAFT_REQUEST_QUERY => table
+                    .query
+                    .map(|query| query(user_data, request, info.data, info.data_len, info.results)),
                 _ => None,
             }
         };
@@ -346,7 +369,12 @@ impl RequestHandler for ForeignMachine {
     }
 
     fn handle(&mut self, request: Request) {
-        self.0.ask(request, None);
+        match request {
+            Request::Query(_, reply) if self.0.table.query.is_none() && self.0.queue.is_none() => {
+                reply.send(Err(MachineError::no_query()));
+            }
+            request => self.0.ask(request, None),
+        }
     }
 }
 

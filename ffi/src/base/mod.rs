@@ -1,6 +1,7 @@
-//! `libraft.h`: nodes, groups, state machines, snapshots, storages and backups.
+//! `libraft.h`: nodes, groups, clients, state machines, snapshots, storages and backups.
 
 pub mod call;
+mod client;
 mod completion;
 mod diagnostics;
 pub mod error;
@@ -21,6 +22,7 @@ pub mod submit;
 use std::ffi::{c_char, c_void};
 
 pub use self::call::{libraft_call, Call};
+pub use self::client::{libraft_client, read_endpoints};
 pub use self::storage::{libraft_storage, storage_request, StorageRequestObject};
 pub use self::submit::libraft_call_options;
 pub use self::{completion::*, error::*, generated::*, group::*, log_hook::*, names::*, node::*};

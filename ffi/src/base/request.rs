@@ -8,7 +8,7 @@ use libraft::lock::Mutex;
 use libraft::machine::{
     AnyReply, AppliedEntry, Argument, MachineError, Opened, Request, RequestKind,
 };
-use libraft::{Cancellation, Code, Error, Result};
+use libraft::{Bytes, Cancellation, Code, Error, Result};
 
 use crate::arena::PointerArray;
 use crate::base::error::{libraft_error, LIBRAFT_OK, LIBRAFT_PENDING};
@@ -38,6 +38,8 @@ pub const LIBRAFT_REQUEST_PREPARE_SNAPSHOT: i32 = 4;
 pub const LIBRAFT_REQUEST_SAVE_SNAPSHOT: i32 = 5;
 /// Replace the state by a snapshot. See libraft_restore_snapshot_callback.
 pub const LIBRAFT_REQUEST_RESTORE_SNAPSHOT: i32 = 6;
+/// Answer the query of a client. See libraft_query_callback.
+pub const LIBRAFT_REQUEST_QUERY: i32 = 7;
 
 /// A committed entry, which a state machine applies.
 #[repr(C)]
@@ -75,7 +77,8 @@ pub struct libraft_request_info {
     /// For LIBRAFT_REQUEST_APPLY, the entries to apply; otherwise NULL.
     pub entries: *const *const libraft_entry,
     pub entries_count: usize,
-    /// For LIBRAFT_REQUEST_APPLY, takes the results of the entries; otherwise NULL.
+    /// For LIBRAFT_REQUEST_APPLY, takes the results of the entries; for LIBRAFT_REQUEST_QUERY, the
+    /// answer; otherwise NULL.
     pub results: *mut libraft_results,
     /// For LIBRAFT_REQUEST_SAVE_SNAPSHOT, the snapshot that the program prepared; NULL for an
     /// in-memory state machine.
@@ -84,6 +87,9 @@ pub struct libraft_request_info {
     pub writer: *mut libraft_snapshot_writer,
     /// For LIBRAFT_REQUEST_RESTORE_SNAPSHOT, yields the state; otherwise NULL.
     pub reader: *mut libraft_snapshot_reader,
+    /// For LIBRAFT_REQUEST_QUERY, the bytes that the client has sent; otherwise NULL.
+    pub data: *const c_void,
+    pub data_len: usize,
 }
 
 /// One request. The table of handles keeps it until it is answered.
@@ -92,6 +98,7 @@ pub struct RequestObject {
     kind: RequestKind,
     entries: Vec<AppliedEntry>,
     entries_raw: PointerArray<libraft_entry>,
+    query: Bytes,
     results: Arc<ResultsObject>,
     info: OnceLock<libraft_request_info>,
     cancellation: Cancellation,
@@ -100,7 +107,7 @@ pub struct RequestObject {
 }
 
 // SAFETY: the raw pointers are handles, pointers that only the program uses, and pointers into
-// `entries`, which are immutable and do not move.
+// `entries` and `query`, which are immutable and do not move.
 unsafe impl Send for RequestObject {}
 // SAFETY: as above; what changes is behind a lock.
 unsafe impl Sync for RequestObject {}
@@ -123,9 +130,10 @@ impl RequestObject {
         snapshot: Option<UserPointer>,
     ) -> Option<Arc<Self>> {
         let (kind, mut argument, reply) = request.into_parts();
-        let entries = match &mut argument {
-            Argument::Entries(entries) => std::mem::take(entries),
-            _ => Vec::new(),
+        let (results_count, entries, query) = match &mut argument {
+            Argument::Entries(entries) => (entries.len(), std::mem::take(entries), Bytes::new()),
+            Argument::Data(query) => (1, Vec::new(), std::mem::take(query)),
+            _ => Default::default(),
         };
         let mut info = blank_info(group_id, machine.user_data(), kind);
         info.snapshot = snapshot.map_or(std::ptr::null_mut(), UserPointer::get);
@@ -133,8 +141,9 @@ impl RequestObject {
             machine,
             kind,
             entries_raw: PointerArray::new(entries.iter().map(describe_entry).collect()),
-            results: Arc::new(ResultsObject::new(entries.len())),
+            results: Arc::new(ResultsObject::new(results_count)),
             entries,
+            query,
             info: OnceLock::new(),
             cancellation: reply.cancellation().clone(),
             answer: Mutex::new(Some(Answer { reply, opened: None, prepared: None, message: None })),
@@ -162,6 +171,10 @@ impl RequestObject {
         match argument {
             Argument::None => (),
             Argument::Entries(_) => info.results = handle::insert(self.results.clone())?,
+            Argument::Data(_) => {
+                (info.data, info.data_len) = (self.query.as_ptr().cast(), self.query.len());
+                info.results = handle::insert(self.results.clone())?;
+            }
             Argument::Writer(writer) => info.writer = handle::insert(WriterObject::new(writer))?,
             Argument::Reader(reader) => info.reader = handle::insert(ReaderObject::new(reader))?,
         }
@@ -228,6 +241,9 @@ impl RequestObject {
                 let nothing = || Prepared::new(self.machine.clone(), None);
                 reply.send(Ok(Box::new(answer.prepared.unwrap_or_else(nothing))));
             }
+            AnyReply::Queried(reply) => {
+                reply.send(Ok(self.results.finish().pop().unwrap_or_default()))
+            }
             AnyReply::Done(reply) => reply.send(Ok(())),
         }
     }
@@ -267,6 +283,8 @@ fn blank_info(
         snapshot: std::ptr::null_mut(),
         writer: std::ptr::null_mut(),
         reader: std::ptr::null_mut(),
+        data: std::ptr::null(),
+        data_len: 0,
     }
 }
 
@@ -296,8 +314,8 @@ fn revoke(info: &libraft_request_info) {
 
 /// Answers a request to a state machine: one for which a callback returned LIBRAFT_PENDING, or one
 /// that a queue delivered. `code` is LIBRAFT_OK, or any other number for a failure. A failure stops
-/// the group on this node; if the request was to prepare or save a snapshot, only the snapshot
-/// fails. The request becomes invalid, with its entries, results, writer and reader.
+/// the group on this node; if the request was a query, or to prepare or save a snapshot, only that
+/// fails. The request becomes invalid, with its entries, data, results, writer and reader.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_request_complete(
     request: *mut libraft_request,

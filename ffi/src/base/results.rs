@@ -1,4 +1,4 @@
-//! Results: what a state machine returns for the entries that it applied.
+//! Results: what a state machine returns for the entries that it applied, or for a query.
 
 use std::ffi::c_void;
 
@@ -10,10 +10,10 @@ use crate::base::error::libraft_error;
 use crate::boundary;
 use crate::handle;
 
-/// Takes the results of the entries of one apply request: see libraft_results_set.
+/// Takes the results of one request to apply or to query: see libraft_results_set.
 pub struct libraft_results;
 
-/// The results of one apply request. They are concatenated in one buffer, so that setting a result
+/// The results of one request. They are concatenated in one buffer, so that setting a result
 /// needs no allocation of its own.
 pub struct ResultsObject {
     state: Mutex<ResultsState>,
@@ -26,7 +26,7 @@ struct ResultsState {
     ranges: Vec<(usize, usize)>,
 }
 
-/// The maximum size of all results of one apply request together.
+/// The maximum size of all results of one request together.
 const RESULT_BYTES_MAX: usize = 256 << 20;
 
 impl ResultsObject {
@@ -66,6 +66,8 @@ impl ResultsObject {
 /// `apply` was given. The caller that proposed the entry gets the result with its completion. An
 /// entry without a result has an empty one. Setting a result again replaces it. Fails with
 /// LIBRAFT_ERR_TOO_LARGE if the results of the request have more than 256 MiB together.
+///
+/// The answer to a query is the result at position 0.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_results_set(
     results: *mut libraft_results,

@@ -5,7 +5,7 @@ use std::ffi::c_void;
 use std::ptr::null_mut;
 use std::sync::Arc;
 
-use libraft::{Completion, Pending, Result};
+use libraft::{Bytes, Completion, Pending, Result};
 
 use super::{libraft_call, libraft_completion, libraft_completion_callback, libraft_queue};
 use super::{Call, Done, Reservation, Results};
@@ -24,18 +24,18 @@ pub struct libraft_call_options {
     /// for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
     /// time that is left, pass at least 1.
     pub timeout_ms: u64,
-    /// Gets the completion, on the completion thread of the node or the store: while it runs, other
-    /// callbacks wait, and so do their calls' handles. It may run before the function that makes
-    /// the call returns, and even inside it. That of a close, or of a call on an archive, runs on
-    /// another thread, must not block, and may outlast a close.
+    /// Gets the completion, on the completion thread of the node, the store or the client: while it
+    /// runs, other callbacks wait, and so do their calls' handles. It may run before the function
+    /// that makes the call returns, and even inside it. That of a close, or of a call on an
+    /// archive, runs on another thread, must not block, and may outlast a close.
     pub callback: libraft_completion_callback,
     /// Gets the completion, in place of a callback.
     pub queue: *mut libraft_queue,
     /// Passed on with the completion.
     pub user_data: *mut c_void,
-    /// 1 if the callback takes only microseconds and never blocks. For proposals and
-    /// libraft_group_read_index without a handle, the node's event loop then calls it, which saves
-    /// a thread switch.
+    /// 1 if the callback takes only microseconds and never blocks. For proposals, queries and
+    /// libraft_group_read_index without a handle, the thread that completes the call then runs it,
+    /// which saves a thread switch.
     pub quick: i32,
     pub reserved0: i32,
 }
@@ -54,6 +54,21 @@ pub unsafe fn call<T: Send + 'static>(
 ) -> Result<()> {
     // SAFETY: the caller guarantees it.
     unsafe { Submission::read(how, out, 1) }?.with_value(erase(call))
+}
+
+/// Like [`call`], for the answer of a state machine, which the completion has.
+///
+/// # Safety
+/// As [`call`].
+pub unsafe fn call_with_bytes(
+    call: Pending<'_, Bytes>,
+    how: *const libraft_call_options,
+    out: *mut *mut libraft_call,
+) -> Result<()> {
+    let completion = |result| Completion { result, ..Completion::default() };
+    // SAFETY: the caller guarantees it.
+    let submission = unsafe { Submission::read(how, out, 1) }?;
+    submission.with_completions(call, move |result| Results::One(result.map(completion)))
 }
 
 /// Like [`call`], for a result that the program must take, such as a lock.

@@ -14,7 +14,7 @@ use libraft_shared::calls::Runtime;
 
 pub use self::{generated::*, lease::*, txn::*, watch::*};
 use crate::base::{libraft_call, libraft_call_options, libraft_error, libraft_group_options};
-use crate::base::{libraft_node, libraft_node_options, submit, tune};
+use crate::base::{libraft_node, libraft_node_options, read_endpoints, submit, tune};
 use crate::boundary::{self, Out};
 use crate::{callback, handle, sanitizer};
 
@@ -91,11 +91,9 @@ pub unsafe extern "C" fn libraft_store_connect(
     unsafe {
         boundary::call(error, || {
             let out = Out::required(store, "store")?;
-            let addresses = boundary::text(addresses, "addresses")?;
-            let key = (!client_key.is_null()).then(|| boundary::text(client_key, "client_key"));
-            let key = key.transpose()?.unwrap_or_default();
+            let (addresses, key) = read_endpoints(addresses, client_key)?;
             callback::refuse_to_block("libraft_store_connect")?;
-            let store = Store::connect(addresses.split_terminator(','), &key, group_id.max(1))?;
+            let store = Store::connect(addresses, &key, group_id.max(1))?;
             out.set(registry::insert(Runtime::create().adopt(store)?, true)?);
             Ok(())
         })

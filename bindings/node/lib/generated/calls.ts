@@ -11,6 +11,7 @@ import type {
   CatalogGroup,
   ChangeOptions,
   Changes,
+  Client,
   Credentials,
   Events,
   FindOptions,
@@ -113,6 +114,15 @@ export abstract class NodeCalls extends Handle {
   /** All groups that run on this node, sorted by id. */
   groups(): Group[] {
     return call('Node.groups', [this]);
+  }
+
+  /**
+   * A client for the groups of this node, and for all groups of its catalog, wherever they run. It
+   * connects as this node, and so needs neither a key nor `clientsMax`. Each call returns another
+   * client, with connections of its own.
+   */
+  client(): Client {
+    return call('Node.client', [this]);
   }
 
   /**
@@ -336,6 +346,49 @@ export class Change extends Handle {
   /** Changes the address of a member. */
   static setAddress(nodeId: Id, address: string, options?: ChangeOptions): Change {
     return call('Change.set_address', [nodeId, address, options]);
+  }
+}
+
+/**
+ * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. See
+ * `docs/clients.md`.
+ *
+ * A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up its
+ * replica, the client finds another. It repeats a query, and any call that was rejected, until the
+ * timeout: by default 10 seconds. Calls that are in flight together take effect in any order.
+ *
+ * A call fails with `GROUP_NOT_FOUND` or `PERMISSION_DENIED`; with `BUSY` if the pending calls have
+ * 128 MiB. At its timeout it has the error of its last attempt, such as `UNREACHABLE` or
+ * `NO_LEADER`.
+ */
+export abstract class ClientCalls extends Handle {
+  /**
+   * Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`.
+   *
+   * If the member fails after it has got the entry, the outcome is unknown, and the entry is not
+   * sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the proposal of
+   * a member does, and with `UNSUPPORTED` for a store or the catalog.
+   */
+  propose(groupId: Id, data: Bytes, options?: CallOptions): Promise<Buffer> {
+    return submit('Client.propose', [this, groupId, data], options);
+  }
+
+  /**
+   * A linearizable read: returns what the query callback of the group's state machine answers on
+   * one member. It needs the role `read`.
+   *
+   * Fails with `QUERY_FAILED` or `TOO_LARGE`, and with `UNSUPPORTED` for a store or the catalog.
+   */
+  query(groupId: Id, data: Bytes, options?: CallOptions): Promise<Buffer> {
+    return submit('Client.query', [this, groupId, data], options);
+  }
+
+  /**
+   * Changes the membership of any group, also of a store or the catalog, as a member does. It needs
+   * the role `admin`. So a new node can add itself.
+   */
+  changeMembership(groupId: Id, changes: readonly Change[], options?: CallOptions): Promise<void> {
+    return submit('Client.change_membership', [this, groupId, changes], options);
   }
 }
 

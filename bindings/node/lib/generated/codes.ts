@@ -68,7 +68,7 @@ export const Code = {
    * The group is still forming: some of its initial members have not connected to each other yet.
    */
   FORMING: 'FORMING',
-  /** There is no such group on this node. */
+  /** There is no such group on this node. For a client, on any node. */
   GROUP_NOT_FOUND: 'GROUP_NOT_FOUND',
   /** The group already runs on this node. */
   GROUP_EXISTS: 'GROUP_EXISTS',
@@ -143,6 +143,8 @@ export const Code = {
   RESTORE_FAILED: 'RESTORE_FAILED',
   /** `sync` of the state machine failed, and the group stopped on this node. */
   SYNC_FAILED: 'SYNC_FAILED',
+  /** `query` failed, or the state machine has none. The group continues. */
+  QUERY_FAILED: 'QUERY_FAILED',
   /** The address to listen on is in use. */
   ADDRESS_IN_USE: 'ADDRESS_IN_USE',
   /** An address has the wrong form, or its host name cannot be resolved. */
@@ -228,6 +230,7 @@ export const NUMBERS: Record<Code, number> = {
   SAVE_FAILED: 504,
   RESTORE_FAILED: 505,
   SYNC_FAILED: 506,
+  QUERY_FAILED: 507,
   ADDRESS_IN_USE: 601,
   ADDRESS_INVALID: 602,
   UNREACHABLE: 603,

@@ -684,6 +684,13 @@ class Node(idioms.NodeIdioms):
         """All groups that run on this node, sorted by id."""
         return call("Node.groups", self)
 
+    def client(self) -> Client:
+        """A client for the groups of this node, and for all groups of its catalog, wherever they
+        run. It connects as this node, and so needs neither a key nor `clients_max`. Each call
+        returns another client, with connections of its own.
+        """
+        return call("Node.client", self)
+
     def drain(self, timeout: float | None = DEFAULT) -> Future[None]:
         """Moves the leadership of all groups to other nodes, and keeps it away until `undrain`
         or a restart. The node keeps its votes. Completes when it leads no group that has another
@@ -983,6 +990,58 @@ class Change(Handle):
         """
         options = {"incarnation": incarnation, "force": force}
         return Change(call("Change.set_address", node_id, address, options))
+
+
+class Client(Handle):
+    """Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote.
+    See `docs/clients.md`.
+
+    A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up
+    its replica, the client finds another. It repeats a query, and any call that was rejected,
+    until the timeout: by default 10 seconds. Calls that are in flight together take effect in
+    any order.
+
+    A call fails with Code.GROUP_NOT_FOUND or Code.PERMISSION_DENIED; with Code.BUSY if the
+    pending calls have 128 MiB. At its timeout it has the error of its last attempt, such as
+    Code.UNREACHABLE or Code.NO_LEADER.
+    """
+
+    def propose(
+        self,
+        group_id: int,
+        data: Data,
+        *,
+        timeout: float | None = DEFAULT,
+    ) -> Future[bytes]:
+        """Proposes an entry to a group, and returns the result of `apply`. It needs the role
+        `write`.
+
+        If the member fails after it has got the entry, the outcome is unknown, and the entry is
+        not sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the
+        proposal of a member does, and with Code.UNSUPPORTED for a store or the catalog.
+        """
+        return submit("Client.propose", timeout, self, group_id, data)
+
+    def query(self, group_id: int, data: Data, *, timeout: float | None = DEFAULT) -> Future[bytes]:
+        """A linearizable read: returns what the query callback of the group's state machine
+        answers on one member. It needs the role `read`.
+
+        Fails with Code.QUERY_FAILED or Code.TOO_LARGE, and with Code.UNSUPPORTED for a store or
+        the catalog.
+        """
+        return submit("Client.query", timeout, self, group_id, data)
+
+    def change_membership(
+        self,
+        group_id: int,
+        changes: Iterable[Change],
+        *,
+        timeout: float | None = DEFAULT,
+    ) -> Future[None]:
+        """Changes the membership of any group, also of a store or the catalog, as a member does.
+        It needs the role `admin`. So a new node can add itself.
+        """
+        return submit("Client.change_membership", timeout, self, group_id, changes)
 
 
 class Store(idioms.StoreIdioms):
@@ -2306,6 +2365,7 @@ _CLASSES = {
     "Group": Group,
     "Events": Events,
     "Change": Change,
+    "Client": Client,
     "Store": Store,
     "Watch": Watch,
     "Compare": Compare,

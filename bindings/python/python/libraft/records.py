@@ -244,7 +244,7 @@ class Code(enum.IntEnum):
     yet.
     """
     GROUP_NOT_FOUND = 301
-    """There is no such group on this node."""
+    """There is no such group on this node. For a client, on any node."""
     GROUP_EXISTS = 302
     """The group already runs on this node."""
     MEMBERSHIP_INVALID = 303
@@ -311,6 +311,8 @@ class Code(enum.IntEnum):
     """`restore_snapshot` failed, or took too long. The group stopped on this node."""
     SYNC_FAILED = 506
     """`sync` of the state machine failed, and the group stopped on this node."""
+    QUERY_FAILED = 507
+    """`query` failed, or the state machine has none. The group continues."""
     ADDRESS_IN_USE = 601
     """The address to listen on is in use."""
     ADDRESS_INVALID = 602

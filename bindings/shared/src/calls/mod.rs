@@ -11,6 +11,7 @@
 
 mod backup;
 mod catalog;
+mod client;
 mod group;
 mod lease;
 mod node;
@@ -19,7 +20,7 @@ mod store;
 mod testing;
 mod txn;
 
-pub use self::{backup::*, catalog::*, group::*, lease::*, node::*};
+pub use self::{backup::*, catalog::*, client::*, group::*, lease::*, node::*};
 pub use self::{runtime::*, store::*, testing::*, txn::*};
 
 use std::time::Duration;

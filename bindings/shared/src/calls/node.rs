@@ -6,9 +6,9 @@ use libraft::catalog::{CatalogGroup, DeferredFactory};
 use libraft::machine::Reply;
 use libraft::{GroupId, GroupOptions, Health, Machine, NodeOptions, NodeStatus, Pending, Result};
 
-use super::{Catalog, Group, Store, WAIT_TIMEOUT};
+use super::{Catalog, Client, Group, Store, WAIT_TIMEOUT};
 use crate::argument::invalid;
-use crate::open::{Failures, Open};
+use crate::open::{Failures, Open, Resource};
 
 /// An open node: the membership of this process in a cluster. It runs any number of groups.
 #[derive(Clone)]
@@ -51,6 +51,15 @@ impl Node {
     /// All groups that run on this node, sorted by id.
     pub fn groups(&self) -> Result<Vec<Group>> {
         Ok(self.inner.groups()?.into_iter().map(|group| self.wrap(group)).collect())
+    }
+
+    /// A client for the groups of this node, and for all groups of its catalog, wherever they run.
+    /// It connects as this node, and so needs neither a key nor `clients_max`. Each call returns
+    /// another client, with connections of its own.
+    pub fn client(&self) -> Result<Client> {
+        let client = self.inner.client()?;
+        let open = Open::register(self.open.runtime(), Resource::Client(client.clone()))?;
+        Ok(Client::new(client, open, Some(self.open.clone())))
     }
 
     /// Moves the leadership of all groups to other nodes, and keeps it away until `undrain` or a

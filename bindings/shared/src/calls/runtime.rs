@@ -1,11 +1,11 @@
-//! Opens nodes and stores, and closes them when the program ends.
+//! Opens nodes, stores and clients, and closes them when the program ends.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use libraft::{GroupId, GroupOptions, NodeOptions, Pending, Result};
 
-use super::{Node, Store};
+use super::{Client, Node, Store};
 use crate::open::{self, Open, Resource};
 use crate::thread::on_thread;
 use crate::{Argument, FromArgument, Options, Refusal};
@@ -100,6 +100,22 @@ impl Runtime {
         let connect = move || self.adopt(libraft::Store::connect(addresses, &key, group_id)?);
         on_thread("no member has answered", connect).without_effect()
     }
+
+    /// Connects to a cluster as a client, and learns its other nodes. `addresses` are those of some
+    /// nodes that have `clients_max`. `client_key` is from `generate_client_key`, or the path of a
+    /// file that has it. Nodes whose connections are plain need none.
+    ///
+    /// Fails with [`Code::Unreachable`], [`Code::PermissionDenied`] or [`Code::HandshakeRefused`].
+    #[doc(hidden)]
+    pub fn connect_client(
+        self,
+        addresses: Vec<String>,
+        client_key: Option<String>,
+    ) -> Pending<'static, Client> {
+        let key = client_key.unwrap_or_default();
+        let connect = move || self.adopt_client(libraft::Client::connect(addresses, &key)?);
+        on_thread("no node has answered", connect).without_effect()
+    }
 }
 
 #[doc(hidden)]
@@ -123,6 +139,12 @@ impl Runtime {
     /// Takes a store that was opened, attached or connected.
     pub fn adopt(self, store: libraft::Store) -> Result<Store> {
         Ok(Store::new(store.clone(), Open::register(self.number, Resource::Store(store))?))
+    }
+
+    /// Takes a client that was connected.
+    pub fn adopt_client(self, client: libraft::Client) -> Result<Client> {
+        let open = Open::register(self.number, Resource::Client(client.clone()))?;
+        Ok(Client::new(client, open, None))
     }
 }
 

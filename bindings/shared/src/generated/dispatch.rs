@@ -33,6 +33,10 @@ pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {
             let this: Node = given.next("this")?;
             Ok(Value::List(this.groups()?.into_iter().map(Value::from).collect()))
         }
+        "Node.client" => {
+            let this: Node = given.next("this")?;
+            Ok(Value::from(this.client()?))
+        }
         "Node.undrain" => {
             let this: Node = given.next("this")?;
             this.undrain()?;
@@ -347,6 +351,12 @@ pub fn submit(name: &str, mut given: Arguments, call: Submission) -> Result<Canc
             let group_id = given.next("group_id")?;
             call.start(this.connect_store(addresses, client_key, group_id), Value::from)
         }
+        "Runtime.connect_client" => {
+            let this: Runtime = given.next("this")?;
+            let addresses = given.next("addresses")?;
+            let client_key = given.next("client_key")?;
+            call.start(this.connect_client(addresses, client_key), Value::from)
+        }
         "Node.drain" => {
             let this: Node = given.next("this")?;
             call.start(this.drain(), |()| Value::Nothing)
@@ -398,6 +408,28 @@ pub fn submit(name: &str, mut given: Arguments, call: Submission) -> Result<Canc
         "Events.ready" => {
             let this: Events = given.next("this")?;
             call.start(this.ready(), |()| Value::Nothing)
+        }
+        "Client.propose" => {
+            let this: Client = given.next("this")?;
+            let group_id = given.next("group_id")?;
+            let data = given.next("data")?;
+            call.start(this.propose(group_id, data), Value::Bytes)
+        }
+        "Client.query" => {
+            let this: Client = given.next("this")?;
+            let group_id = given.next("group_id")?;
+            let data = given.next("data")?;
+            call.start(this.query(group_id, data), Value::Bytes)
+        }
+        "Client.change_membership" => {
+            let this: Client = given.next("this")?;
+            let group_id = given.next("group_id")?;
+            let changes = given.next("changes")?;
+            call.start(this.change_membership(group_id, changes), |()| Value::Nothing)
+        }
+        "Client.close" => {
+            let this: Client = given.next("this")?;
+            call.start(this.close(), |()| Value::Nothing)
         }
         "Storage.put" => {
             let this: Storage = given.next("this")?;
@@ -672,6 +704,10 @@ impl FromArgument for Change {
     fn from_argument(argument: Argument) -> Result<Change, Refusal> {
         decode("Change", argument).map(Change)
     }
+}
+
+impl Class for Client {
+    const NAME: &str = "Client";
 }
 
 impl Class for Storage {

@@ -31,6 +31,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["compacted_revision", "compactedRevision", "compactedRevision"],
     ["compare_and_set", "compareAndSet", "compareAndSet"],
     ["compared_index", "comparedIndex", "comparedIndex"],
+    ["connect_client", "connectClient", "connectClient"],
     ["connect_store", "connectStore", "connectStore"],
     ["connected_peers", "connectedPeers", "connectedPeers"],
     ["create_group", "createGroup", "createGroup"],

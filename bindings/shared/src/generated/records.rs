@@ -936,60 +936,64 @@ impl From<libraft::Code> for Value {
                 &const { Shape::new(128, "Code").constant("SyncFailed", 506) },
                 Vec::new(),
             ),
+            Code::QueryFailed => Value::Record(
+                &const { Shape::new(129, "Code").constant("QueryFailed", 507) },
+                Vec::new(),
+            ),
             Code::AddressInUse => Value::Record(
-                &const { Shape::new(129, "Code").constant("AddressInUse", 601) },
+                &const { Shape::new(130, "Code").constant("AddressInUse", 601) },
                 Vec::new(),
             ),
             Code::AddressInvalid => Value::Record(
-                &const { Shape::new(130, "Code").constant("AddressInvalid", 602) },
+                &const { Shape::new(131, "Code").constant("AddressInvalid", 602) },
                 Vec::new(),
             ),
             Code::Unreachable => Value::Record(
-                &const { Shape::new(131, "Code").constant("Unreachable", 603) },
+                &const { Shape::new(132, "Code").constant("Unreachable", 603) },
                 Vec::new(),
             ),
             Code::HandshakeRefused => Value::Record(
-                &const { Shape::new(132, "Code").constant("HandshakeRefused", 604) },
+                &const { Shape::new(133, "Code").constant("HandshakeRefused", 604) },
                 Vec::new(),
             ),
             Code::Closed => Value::Record(
-                &const { Shape::new(133, "Code").constant("Closed", 701) },
+                &const { Shape::new(134, "Code").constant("Closed", 701) },
                 Vec::new(),
             ),
             Code::Stopped => Value::Record(
-                &const { Shape::new(134, "Code").constant("Stopped", 702) },
+                &const { Shape::new(135, "Code").constant("Stopped", 702) },
                 Vec::new(),
             ),
             Code::Cancelled => Value::Record(
-                &const { Shape::new(135, "Code").constant("Cancelled", 703) },
+                &const { Shape::new(136, "Code").constant("Cancelled", 703) },
                 Vec::new(),
             ),
             Code::Compacted => Value::Record(
-                &const { Shape::new(136, "Code").constant("Compacted", 801) },
+                &const { Shape::new(137, "Code").constant("Compacted", 801) },
                 Vec::new(),
             ),
             Code::FutureRevision => Value::Record(
-                &const { Shape::new(137, "Code").constant("FutureRevision", 802) },
+                &const { Shape::new(138, "Code").constant("FutureRevision", 802) },
                 Vec::new(),
             ),
             Code::QuotaExceeded => Value::Record(
-                &const { Shape::new(138, "Code").constant("QuotaExceeded", 803) },
+                &const { Shape::new(139, "Code").constant("QuotaExceeded", 803) },
                 Vec::new(),
             ),
             Code::LeaseLost => Value::Record(
-                &const { Shape::new(139, "Code").constant("LeaseLost", 804) },
+                &const { Shape::new(140, "Code").constant("LeaseLost", 804) },
                 Vec::new(),
             ),
             Code::IdempotencyConflict => Value::Record(
-                &const { Shape::new(140, "Code").constant("IdempotencyConflict", 805) },
+                &const { Shape::new(141, "Code").constant("IdempotencyConflict", 805) },
                 Vec::new(),
             ),
             Code::Panicked => Value::Record(
-                &const { Shape::new(141, "Code").constant("Panicked", 901) },
+                &const { Shape::new(142, "Code").constant("Panicked", 901) },
                 Vec::new(),
             ),
             Code::Internal => Value::Record(
-                &const { Shape::new(142, "Code").constant("Internal", 902) },
+                &const { Shape::new(143, "Code").constant("Internal", 902) },
                 Vec::new(),
             ),
         }
@@ -1002,11 +1006,11 @@ impl From<libraft::GroupEvent> for Value {
         match value {
             GroupEvent::Role { role, term } => {
                 const SHAPE: Shape =
-                    Shape::new(143, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
+                    Shape::new(144, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
                 Value::Record(&SHAPE, vec![Value::from(role), Value::Id(term.into())])
             }
             GroupEvent::Leader { node_id, term } => {
-                const SHAPE: Shape = Shape::new(144, "GroupEvent")
+                const SHAPE: Shape = Shape::new(145, "GroupEvent")
                     .variant("Leader", 2)
                     .with_fields(&["node_id", "term"]);
                 Value::Record(
@@ -1019,27 +1023,27 @@ impl From<libraft::GroupEvent> for Value {
             }
             GroupEvent::Membership { index } => {
                 const SHAPE: Shape =
-                    Shape::new(145, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
+                    Shape::new(146, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::SnapshotTaken { index, bytes } => {
-                const SHAPE: Shape = Shape::new(146, "GroupEvent")
+                const SHAPE: Shape = Shape::new(147, "GroupEvent")
                     .variant("SnapshotTaken", 4)
                     .with_fields(&["index", "bytes"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into()), Value::Number(bytes.into())])
             }
             GroupEvent::SnapshotInstalled { index } => {
-                const SHAPE: Shape = Shape::new(147, "GroupEvent")
+                const SHAPE: Shape = Shape::new(148, "GroupEvent")
                     .variant("SnapshotInstalled", 5)
                     .with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::Failed => Value::Record(
-                &const { Shape::new(148, "GroupEvent").variant("Failed", 6) },
+                &const { Shape::new(149, "GroupEvent").variant("Failed", 6) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(149, "GroupEvent")
+                const SHAPE: Shape = Shape::new(150, "GroupEvent")
                     .variant("SnapshotSending", 7)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1053,7 +1057,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(150, "GroupEvent")
+                const SHAPE: Shape = Shape::new(151, "GroupEvent")
                     .variant("SnapshotReceiving", 8)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1067,11 +1071,11 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::Warning => Value::Record(
-                &const { Shape::new(151, "GroupEvent").variant("Warning", 9) },
+                &const { Shape::new(152, "GroupEvent").variant("Warning", 9) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(152, "GroupEvent")
+                const SHAPE: Shape = Shape::new(153, "GroupEvent")
                     .variant("SnapshotStalled", 10)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1085,7 +1089,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code } => {
-                const SHAPE: Shape = Shape::new(153, "GroupEvent")
+                const SHAPE: Shape = Shape::new(154, "GroupEvent")
                     .variant("SnapshotInterrupted", 11)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes", "code"]);
                 Value::Record(
@@ -1100,7 +1104,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::StateDiffers { node_id, index } => {
-                const SHAPE: Shape = Shape::new(154, "GroupEvent")
+                const SHAPE: Shape = Shape::new(155, "GroupEvent")
                     .variant("StateDiffers", 12)
                     .with_fields(&["node_id", "index"]);
                 Value::Record(&SHAPE, vec![Value::Id(node_id.into()), Value::Id(index.into())])
@@ -1115,20 +1119,20 @@ impl From<crate::calls::OperationResult> for Value {
         match value {
             OperationResult::Get { page } => {
                 const SHAPE: Shape =
-                    Shape::new(155, "OperationResult").variant("Get", 1).with_fields(&["page"]);
+                    Shape::new(156, "OperationResult").variant("Get", 1).with_fields(&["page"]);
                 Value::Record(&SHAPE, vec![Value::from(page)])
             }
             OperationResult::Put => Value::Record(
-                &const { Shape::new(156, "OperationResult").variant("Put", 2) },
+                &const { Shape::new(157, "OperationResult").variant("Put", 2) },
                 Vec::new(),
             ),
             OperationResult::Delete { count } => {
                 const SHAPE: Shape =
-                    Shape::new(157, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
+                    Shape::new(158, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
                 Value::Record(&SHAPE, vec![Value::Number(count.into())])
             }
             OperationResult::Increment { value } => {
-                const SHAPE: Shape = Shape::new(158, "OperationResult")
+                const SHAPE: Shape = Shape::new(159, "OperationResult")
                     .variant("Increment", 4)
                     .with_fields(&["value"]);
                 Value::Record(&SHAPE, vec![Value::Id(value.into())])
@@ -1142,11 +1146,11 @@ impl From<libraft::store::EventKind> for Value {
         use libraft::store::EventKind;
         match value {
             EventKind::Put => Value::Record(
-                &const { Shape::new(159, "EventKind").constant("Put", 1) },
+                &const { Shape::new(160, "EventKind").constant("Put", 1) },
                 Vec::new(),
             ),
             EventKind::Delete => Value::Record(
-                &const { Shape::new(160, "EventKind").constant("Delete", 2) },
+                &const { Shape::new(161, "EventKind").constant("Delete", 2) },
                 Vec::new(),
             ),
         }
@@ -1158,15 +1162,15 @@ impl From<libraft::Outcome> for Value {
         use libraft::Outcome;
         match value {
             Outcome::Applied => Value::Record(
-                &const { Shape::new(161, "Outcome").constant("Applied", 0) },
+                &const { Shape::new(162, "Outcome").constant("Applied", 0) },
                 Vec::new(),
             ),
             Outcome::Rejected => Value::Record(
-                &const { Shape::new(162, "Outcome").constant("Rejected", 1) },
+                &const { Shape::new(163, "Outcome").constant("Rejected", 1) },
                 Vec::new(),
             ),
             Outcome::Unknown => Value::Record(
-                &const { Shape::new(163, "Outcome").constant("Unknown", 2) },
+                &const { Shape::new(164, "Outcome").constant("Unknown", 2) },
                 Vec::new(),
             ),
         }

@@ -1,8 +1,7 @@
 //! What a node does for each request. A process of its host may ask for anything, and a client for
 //! what its role allows. Another node may only ask for a command to a group that it is a member of,
-//! and that this node leads, or for a [`NodeCommand`].
+//! and that this node leads, for a [`NodeCommand`], and for what `groups.rs` allows it.
 
-use std::fmt::Debug;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use futures_channel::oneshot;
 
 use super::forwarding::{forward, forward_to_node, leads, VIEW_TIMEOUT};
+use super::groups::{self, log_change, shown};
 use super::messages::{
     Answer, ArchiveCall, GroupCommand, GroupView, Hosted, HostedReplica, NodeCommand, Request,
     Summary,
@@ -22,7 +22,6 @@ use crate::api::scheduler::Scheduler;
 use crate::backup::{Backup, ROOT};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
-use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
 use crate::os::local::Client;
 use crate::runtime::{Callback, Cancel, Command, GroupHandle, NodeHandle, Origin};
@@ -30,15 +29,12 @@ use crate::snapshot::DirectoryStorage;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::{Completion, PeerIdentity};
-use crate::types::status::Member;
 use crate::types::storage::Storage;
 
 /// How many problems a summary has.
 const PROBLEMS_MAX: usize = 64;
 /// Other requests wait while a page is made, which takes about a millisecond.
 const GROUPS_PER_PAGE: usize = 256;
-/// How much of a command is repeated in the log.
-const SHOWN_BYTES_MAX: usize = 512;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(super) fn begin(
@@ -48,13 +44,23 @@ pub(super) fn begin(
     callback: Callback<Answer>,
 ) -> Result<Cancel> {
     origin.role().map_or(Ok(()), |role| role.check(request.role()))?;
+    let of_bytes = |callback: Callback<Answer>| {
+        Callback::quick(move |answer: Result<_>| (callback.deliver)(answer.map(Answer::Bytes)))
+    };
+    // The first two are frequent, so they get no task besides their own.
     match (request, origin.role()) {
-        // These are frequent, so they get no task besides the handler's own.
         (Request::Call { handler, request }, Some(role)) => {
-            let removed = |error: Error| Error::rejected(Code::Stopped, error.message);
-            let handler = node.handlers().control(&handler).map_err(removed)?;
-            let deliver = move |answer: Result<_>| (callback.deliver)(answer.map(Answer::Bytes));
-            handler(request, role, Callback::quick(deliver))
+            groups::call_handler(node, &handler, request, role, of_bytes(callback))
+        }
+        (Request::ToGroup { group_id, generation, fitness, call }, _) => {
+            let fits = |(own, is)| own == generation && is >= fitness;
+            match node.group(group_id).filter(|group| fits(group.fitness())) {
+                Some(group) => groups::call(node, origin, group, call, of_bytes(callback)),
+                None => {
+                    (callback.deliver)(Ok(Answer::Elsewhere));
+                    Ok(Box::new(|| ()))
+                }
+            }
         }
         (request, _) => task(node.clone(), origin.clone(), request).start_with_cancel(callback),
     }
@@ -65,7 +71,11 @@ pub(in crate::api) fn answer_locally(
     node: Arc<NodeHandle>,
     request: Request,
 ) -> Pending<'static, Answer> {
-    task(node, Origin::Socket(Client { user_id: None, process_id: 0 }), request)
+    task(node, own_process(), request)
+}
+
+pub(super) fn own_process() -> Origin {
+    Origin::Socket(Client { user_id: None, process_id: 0 })
 }
 
 fn task(node: Arc<NodeHandle>, origin: Origin, request: Request) -> Pending<'static, Answer> {
@@ -95,14 +105,18 @@ impl Context {
             Request::ToNode { node_id, command, .. } if node_id == node.identity().node_id => {
                 match command {
                     NodeCommand::Hosted => Ok(Answer::Hosted(hosted(node))),
-                    NodeCommand::Backup(group_id) => self.back_up(group_id, None).await,
+                    NodeCommand::Backup(group_id) => {
+                        groups::check_rights(node, &self.origin, &*self.handle(group_id)?)?;
+                        self.back_up(group_id, None).await
+                    }
                 }
             }
+            Request::Locate(group_id) => Ok(Answer::Location(groups::locate(node, group_id))),
             _ if self.origin.role().is_none() => {
                 Err(Error::rejected(Code::PermissionDenied, "another node may not ask for this"))
             }
             Request::FindHandler(name) => node.handlers().control(&name).map(drop).map(done),
-            Request::Call { .. } => {
+            Request::Call { .. } | Request::ToGroup { .. } => {
                 Err(Error::rejected(Code::Unsupported, "it needs a connection"))
             }
             Request::Node => {
@@ -153,7 +167,7 @@ impl Context {
             }
             Request::Change { group_id, steps } => {
                 let group = self.group(group_id)?;
-                self.log_change(group_id, &steps);
+                log_change(&self.origin, group_id, &steps);
                 let (change, canceller) = group.change_for_operator(steps).cancellable();
                 let _wanted = WantedChange(canceller);
                 change.await.map(entry)
@@ -178,7 +192,7 @@ impl Context {
 
     async fn begin(&self, group_id: GroupId, backup: Option<String>) -> Result<()> {
         let group = self.group(group_id)?;
-        self.log_change(group_id, &("begin with", &backup));
+        log_change(&self.origin, group_id, &("begin with", &backup));
         let name = match backup {
             None => String::new(),
             name => self.restorable(group_id, name, None).await?.name,
@@ -256,9 +270,7 @@ impl Context {
             let message = format!("node {node_id} does not lead the group: try again");
             return Err(Error::rejected(Code::NotLeader, message));
         };
-        let is_asker =
-            |it: &Member| (it.node_id, it.incarnation) == (peer.node_id, peer.incarnation);
-        if !group.members()?.iter().any(is_asker) && !is_on(Bug::ObeyAnyNode) {
+        if !self.handle(group_id)?.has_member(peer) && !is_on(Bug::ObeyAnyNode) {
             let message = "refused a request of a node that is not a member";
             tracing::warn!(group = group_id, %asked_by, request = shown(&command), "{message}");
             let message =
@@ -275,13 +287,8 @@ impl Context {
 
     fn log(&self, group: GroupId, command: &GroupCommand) {
         if !matches!(command, GroupCommand::View) {
-            self.log_change(group, command);
+            log_change(&self.origin, group, command);
         }
-    }
-
-    fn log_change(&self, group: GroupId, change: &dyn Debug) {
-        let (asked_by, request) = (&self.origin, shown(change));
-        tracing::info!(group, %asked_by, request, "raftctl asks for a change");
     }
 
     async fn execute(&self, group: &Group, command: GroupCommand) -> Result<Answer> {
@@ -342,10 +349,6 @@ fn hosted(node: &NodeHandle) -> Hosted {
 
 fn entry(Completion { index, term, .. }: Completion) -> Answer {
     Answer::Entry { index, term }
-}
-
-fn shown(command: &dyn Debug) -> String {
-    printable(&format!("{command:?}"), SHOWN_BYTES_MAX)
 }
 
 fn view(group: &GroupHandle) -> GroupView {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::{poll_fn, Future};
 use std::pin::{pin, Pin};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::task::{ready, Context, Poll};
 use std::time::Duration;
@@ -20,6 +21,7 @@ use crate::runtime::{Poller, Source};
 use crate::types::error::{Code, Error, Outcome, Result};
 
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
+const ANSWER_BYTES_MAX: usize = 2_000 << 20;
 
 const CONNECTION_ENDED: &str = "the connection to the process that runs the node has ended";
 
@@ -30,6 +32,8 @@ struct Shared {
     outbox: Arc<Outbox>,
     /// `None` once the connection has ended.
     calls: Mutex<Option<Calls>>,
+    /// Counts the times that bytes have arrived.
+    arrivals: AtomicU64,
     /// A child shares the connection with its parent, and must leave it alone.
     fork_generation: u64,
 }
@@ -42,18 +46,20 @@ struct Calls {
 }
 
 impl Caller {
-    /// Answers of more than `bytes_max` end the connection.
-    pub fn new(poller: &Arc<Poller>, stream: Box<dyn Stream>, bytes_max: usize) -> Result<Caller> {
+    pub fn new(poller: &Arc<Poller>, stream: Box<dyn Stream>) -> Result<Caller> {
         let watch = poller.new_watch();
-        let link = Link::new(stream, &watch, Order::Kept, bytes_max)?;
+        let link = Link::new(stream, &watch, Order::Kept, ANSWER_BYTES_MAX)?;
         let (outbox, calls) = (link.outbox().clone(), Mutex::new(Some(Calls::default())));
-        let shared = Arc::new(Shared { outbox, calls, fork_generation: fork_generation() });
+        let (arrivals, fork_generation) = (AtomicU64::new(0), fork_generation());
+        let shared = Arc::new(Shared { outbox, calls, arrivals, fork_generation });
         poller.add(&watch, Receiver { link, shared: shared.clone() });
         Ok(Caller(shared))
     }
 
     /// **Errors**: `Unreachable` if the connection has ended; `Busy`; `TooLarge`.
     pub fn send(&self, request: &Request) -> Result<Call> {
+        // These find out whether the node hangs, so they must not wait behind large requests.
+        let is_probe = matches!(request, Request::Ping | Request::Locate(_));
         let request = encode(request);
         if request.len() > REQUEST_BYTES_MAX {
             let bytes = request.len();
@@ -65,14 +71,15 @@ impl Caller {
         let Some(calls) = &mut *calls else {
             return Err(Error::rejected(Code::Unreachable, CONNECTION_ENDED));
         };
-        if self.0.outbox.is_full() {
+        if self.0.outbox.is_full() && !is_probe {
             let message = "the process that runs the node does not keep up: try again later";
             return Err(Error::rejected(Code::Busy, message));
         }
         calls.last_id += 1;
         let (id, (sender, answer)) = (calls.last_id, oneshot::channel());
         calls.in_flight.insert(id, sender);
-        self.0.outbox.push(id, request);
+        let push = if is_probe { Outbox::push_first } else { Outbox::push };
+        push(&self.0.outbox, id, request);
         Ok(Call { id, answer, shared: self.0.clone() })
     }
 
@@ -91,9 +98,19 @@ impl Caller {
     async fn ping(&self, scheduler: &Scheduler, patience: Duration) -> Result<Answer> {
         loop {
             scheduler.sleep(patience / 10).await?;
-            let message = format!("the node has sent nothing for {} s", patience.as_secs());
-            let late = expire(scheduler, patience, Error::unknown(Code::Unreachable, message));
-            first(self.send(&Request::Ping)?, late).await?;
+            first(self.send(&Request::Ping)?, self.silence(scheduler, patience)).await?;
+        }
+    }
+
+    /// Fails with `Unreachable` once nothing has arrived for `patience`.
+    pub async fn silence(&self, scheduler: &Scheduler, patience: Duration) -> Result<Answer> {
+        loop {
+            let before = self.0.arrivals.load(Ordering::Relaxed);
+            scheduler.sleep(patience).await?;
+            if self.0.arrivals.load(Ordering::Relaxed) == before {
+                let message = format!("the node has sent nothing for {} s", patience.as_secs());
+                return Err(Error::unknown(Code::Unreachable, message));
+            }
         }
     }
 
@@ -170,14 +187,15 @@ struct Receiver {
 impl Source for Receiver {
     fn poll(&mut self) -> bool {
         let mut answers = Vec::new();
-        let is_open = self.link.send().and(self.link.receive(&mut answers)).is_ok();
+        let arrived = self.link.send().and(self.link.receive(&mut answers));
+        self.shared.arrivals.fetch_add(matches!(arrived, Ok(true)).into(), Ordering::Relaxed);
         for (id, answer) in answers {
             if let Some(call) = self.shared.take_call(id) {
                 // The call may have been dropped just now.
                 let _ = call.send(answer);
             }
         }
-        is_open
+        arrived.is_ok()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The nodes that a client knows, and how it connects to one of them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -14,15 +14,14 @@ use crate::os::lock::Mutex;
 use crate::os::stream::{self, Stream};
 use crate::security::{Security, SessionError, TlsStream};
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::NodeId;
 use crate::wire::handshake::{decode_answer, HANDSHAKE_BYTES_MAX};
 use crate::wire::{frame, FrameKind, FrameReader, Refuse, Welcome, WireError, PROTOCOL_MAX};
 
-/// The addresses of some nodes of a cluster, and the key with which a client connects to them: see
-/// [`ControlClient::dial`](crate::ControlClient::dial).
-///
-/// **Threads**: it may be used from any thread.
+/// The addresses of some nodes of a cluster, and the key with which a client connects to them.
 pub struct Endpoints {
-    security: Option<Security>,
+    /// A file is read for each connection, so that a key can be replaced before it expires.
+    client_key: String,
     given: Vec<String>,
     /// The given ones and the learned ones, the next to try first.
     addresses: Mutex<VecDeque<String>>,
@@ -31,38 +30,28 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// `client_key` is one of these, or the path of a file that has it:
-    ///
-    /// - a text from [`generate_client_key`](crate::generate_client_key);
-    /// - with your own authority, PEM: the client's certificate, then those of the authorities, and
-    ///   its private key.
-    ///
-    /// It is empty for nodes whose connections are plain.
-    ///
-    /// **Errors**: `InvalidArgument`, also for a key that has expired; `AddressInvalid`.
+    /// See [`Client::connect`](crate::Client::connect).
     pub fn new(addresses: Vec<String>, client_key: &str) -> Result<Endpoints> {
         if addresses.is_empty() {
             return Err(Error::rejected(Code::InvalidArgument, "give the address of some node"));
         }
         addresses.iter().try_for_each(|address| check_dialable(address))?;
-        let security = (!client_key.is_empty()).then(|| Security::of_client(client_key));
-        Ok(Endpoints {
-            security: security.transpose()?,
-            addresses: Mutex::new(addresses.iter().cloned().collect()),
-            given: addresses,
-            cluster: OnceLock::new(),
-        })
+        let client_key = client_key.to_string();
+        let endpoints = Endpoints { client_key, ..Endpoints::without_key(addresses) };
+        endpoints.security().map(|_| endpoints)
+    }
+
+    pub(super) fn without_key(given: Vec<String>) -> Endpoints {
+        let addresses = Mutex::new(given.iter().cloned().collect());
+        Endpoints { client_key: String::new(), addresses, given, cluster: OnceLock::new() }
     }
 
     /// Replaces the addresses that were learned before. The given ones always stay.
-    pub fn learn(&self, members: &[String]) {
+    pub(super) fn learn(&self, nodes: &BTreeMap<NodeId, String>) {
         let mut addresses = self.addresses.lock();
-        addresses.retain(|known| members.contains(known) || self.given.contains(known));
-        for address in members {
-            if !addresses.contains(address) {
-                addresses.push_back(address.clone());
-            }
-        }
+        let mut new = BTreeSet::from_iter(nodes.values());
+        addresses.retain(|known| new.remove(known) || self.given.contains(known));
+        addresses.extend(new.into_iter().cloned());
     }
 
     /// All addresses, in the order in which to try them.
@@ -78,11 +67,11 @@ impl Endpoints {
     /// Blocks. Each step may take `timeout`.
     ///
     /// **Errors**: `Unreachable` or `Busy` if another attempt may help; else `PermissionDenied`,
-    /// `HandshakeRefused` or `WrongIdentity`.
+    /// `HandshakeRefused`, `WrongIdentity`, or `InvalidArgument` for the key.
     pub(super) fn dial(&self, address: &str, timeout: Duration) -> Result<Box<dyn Stream>> {
         let failed =
             |code, why: &dyn fmt::Display| Error::rejected(code, format!("{address}: {why}"));
-        let (stream, answer) = self.greet(address, timeout).map_err(|error| {
+        let (stream, answer) = greet(address, self.security()?, timeout).map_err(|error| {
             match error.get_ref().is_some_and(|it| it.is::<SessionError>() || it.is::<WireError>())
             {
                 true => failed(Code::HandshakeRefused, &error),
@@ -100,27 +89,35 @@ impl Endpoints {
         }
     }
 
-    fn greet(&self, address: &str, timeout: Duration) -> io::Result<(Box<dyn Stream>, Greeting)> {
-        let mut connected = Err(io::ErrorKind::AddrNotAvailable.into());
-        for remote in address.to_socket_addrs()? {
-            connected = connected.or_else(|_| connect(remote, timeout));
+    fn security(&self) -> Result<Option<Security>> {
+        (!self.client_key.is_empty()).then(|| Security::of_client(&self.client_key)).transpose()
+    }
+}
+
+fn greet(
+    address: &str,
+    security: Option<Security>,
+    timeout: Duration,
+) -> io::Result<(Box<dyn Stream>, Greeting)> {
+    let mut connected = Err(io::ErrorKind::AddrNotAvailable.into());
+    for remote in address.to_socket_addrs()? {
+        connected = connected.or_else(|_| connect(remote, timeout));
+    }
+    let mut stream = connected?;
+    if let Some(security) = &security {
+        stream = Box::new(TlsStream::dialed(stream, security, timeout)?);
+    }
+    // It fits into the buffer of a new socket.
+    let hello = frame::encode(FrameKind::ClientHello, &PROTOCOL_MAX.to_le_bytes());
+    stream.write(&hello, timeout)?;
+    let (mut reader, mut buffer) = (FrameReader::new(HANDSHAKE_BYTES_MAX), [0; 512]);
+    loop {
+        match stream.read(&mut buffer, timeout)? {
+            0 => return Err(io::ErrorKind::ConnectionAborted.into()),
+            count => reader.buffer_with_room().extend_from_slice(&buffer[..count]),
         }
-        let mut stream = connected?;
-        if let Some(security) = &self.security {
-            stream = Box::new(TlsStream::dialed(stream, security, timeout)?);
-        }
-        // It fits into the buffer of a new socket.
-        let hello = frame::encode(FrameKind::ClientHello, &PROTOCOL_MAX.to_le_bytes());
-        stream.write(&hello, timeout)?;
-        let (mut reader, mut buffer) = (FrameReader::new(HANDSHAKE_BYTES_MAX), [0; 512]);
-        loop {
-            match stream.read(&mut buffer, timeout)? {
-                0 => return Err(io::ErrorKind::ConnectionAborted.into()),
-                count => reader.buffer_with_room().extend_from_slice(&buffer[..count]),
-            }
-            if let Some(answer) = reader.next_frame().map_err(io::Error::other)? {
-                return Ok((stream, decode_answer(&answer).map_err(io::Error::other)?));
-            }
+        if let Some(answer) = reader.next_frame().map_err(io::Error::other)? {
+            return Ok((stream, decode_answer(&answer).map_err(io::Error::other)?));
         }
     }
 }

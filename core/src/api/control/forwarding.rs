@@ -18,8 +18,6 @@ use crate::types::message::PeerIdentity;
 use crate::types::status::{GroupStatus, Role};
 use crate::wire::Intent;
 
-/// The longest answer of another node is the view of one group, or the ids of all.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// How long a node waits for its leader's view of a group, before it shows its own.
 pub(super) const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long another node may take to accept a connection, or to answer a ping.
@@ -51,24 +49,25 @@ pub(super) async fn forward_to_node(
     node.timers().start()?;
     let scheduler = Scheduler::of(node.timers().clone());
     let answer = async {
-        let caller = dial(node, &scheduler, (node_id, address)).await?;
+        let caller = dial(node, &scheduler, (node_id, address), SILENCE_MAX).await?;
         caller.ask(request, &scheduler, SILENCE_MAX).await
     };
     let explain = |it: Error| Error { message: format!("node {node_id}: {}", it.message), ..it };
     answer.await.map_err(explain)
 }
 
-async fn dial(
+pub(super) async fn dial(
     node: &NodeHandle,
     scheduler: &Scheduler,
     (node_id, address): (NodeId, &str),
+    timeout: Duration,
 ) -> Result<Caller> {
     let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
     let dial = DialRequest::new(expected, Intent::Control, vec![address.to_string()]);
     node.command(Command::Dial(dial.clone()))?;
-    let late = expire(scheduler, SILENCE_MAX, dial.timed_out());
+    let late = expire(scheduler, timeout, dial.timed_out());
     let (stream, _) = first(poll_fn(|context| dial.poll_result(context)), late).await?;
-    Caller::new(node.control().poller(), stream, ANSWER_BYTES_MAX)
+    Caller::new(node.control().poller(), stream)
 }
 
 /// A leader whose state machine has failed has the role `Stopped`.
@@ -148,8 +147,8 @@ impl Forwarder<'_> {
                 }
             }
         };
-        let dialed = first(dial(self.node, &self.scheduler, (*node_id, address)), superseded);
-        dialed.await.map_err(|error| Error {
+        let dialed = dial(self.node, &self.scheduler, (*node_id, address), SILENCE_MAX);
+        first(dialed, superseded).await.map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {error}"),
             ..error
         })

@@ -47,12 +47,21 @@ struct Unsent {
 
 impl Outbox {
     pub fn push(&self, id: u64, message: Bytes) {
+        self.add(id, message, VecDeque::push_back);
+    }
+
+    /// It overtakes the other messages.
+    pub fn push_first(&self, id: u64, message: Bytes) {
+        self.add(id, message, VecDeque::push_front);
+    }
+
+    fn add(&self, id: u64, message: Bytes, push: fn(&mut VecDeque<Message>, Message)) {
         let mut unsent = self.unsent.lock();
         if unsent.is_closed {
             return;
         }
         unsent.bytes += HEADER_BYTES + message.len();
-        unsent.messages.push_back((id, message));
+        push(&mut unsent.messages, (id, message));
         // Otherwise the link has been woken, or waits for room in its stream.
         if unsent.messages.len() == 1 {
             drop(unsent);
@@ -153,21 +162,22 @@ impl Link {
         Ok(())
     }
 
-    /// Adds the messages that have arrived, also if the stream has ended after them.
-    pub fn receive(&mut self, messages: &mut Vec<Message>) -> io::Result<()> {
+    /// Adds the messages that have arrived, also if the stream has ended after them. Returns whether
+    /// any bytes have arrived.
+    pub fn receive(&mut self, messages: &mut Vec<Message>) -> io::Result<bool> {
         let mut buffer = [0; PART_BYTES / 2];
-        for _ in 0..CALLS_PER_TURN {
+        for calls in 0..CALLS_PER_TURN {
             match self.stream.read_or_buffer(&mut buffer, Duration::ZERO) {
                 Ok(Some(0)) => return Err(ErrorKind::UnexpectedEof.into()),
                 Ok(count) => self.input.put_slice(&buffer[..count.unwrap_or(0)]),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(calls > 0),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
             self.take_messages(messages)?;
         }
         self.outbox.link.wake_by_ref();
-        Ok(())
+        Ok(true)
     }
 
     fn take_messages(&mut self, messages: &mut Vec<Message>) -> io::Result<()> {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::Backup;
 use crate::diagnostics::overview::GroupCounts;
-use crate::runtime::PastEvent;
+use crate::runtime::{Fitness, PastEvent};
 use crate::types::change::Change;
 use crate::types::charter::Generation;
 use crate::types::client::ClientRole;
@@ -90,6 +90,25 @@ pub enum Request {
         group_id: Option<GroupId>,
         call: ArchiveCall,
     },
+    /// `Location`.
+    Locate(GroupId),
+    /// `Bytes`, or `Elsewhere` unless this node has a replica of this generation that is as fit.
+    ToGroup {
+        group_id: GroupId,
+        generation: Generation,
+        fitness: Fitness,
+        call: GroupCall,
+    },
+}
+
+/// What a client asks of any member of a group, mostly with a timeout.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum GroupCall {
+    Propose(Bytes, Duration),
+    Query(Bytes, Duration),
+    Change(Vec<Change>, Duration),
+    /// For a private state machine: the name of its handler, and the request.
+    Handler(String, Bytes),
 }
 
 impl Request {
@@ -101,17 +120,23 @@ impl Request {
                 ClientRole::Read
             }
             Node | Summary | Groups { .. } | Metrics | Events { .. } => ClientRole::Read,
+            Request::Locate(_) => ClientRole::Read,
+            Request::ToGroup { call, .. } => match call {
+                GroupCall::Query(..) | GroupCall::Handler(..) => ClientRole::Read,
+                GroupCall::Propose(..) => ClientRole::Write,
+                GroupCall::Change(..) => ClientRole::Admin,
+            },
             _ => ClientRole::Admin,
         }
     }
 }
 
-/// What a node does for any node of its cluster.
+/// What a node does for another one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum NodeCommand {
     /// `Hosted`.
     Hosted,
-    /// `Backup`, to the group's `backup_to`.
+    /// `Backup`, to the group's `backup_to`. The node must be in the group, or in its catalog.
     Backup(GroupId),
 }
 
@@ -152,6 +177,22 @@ pub enum Answer {
     Names(Vec<String>),
     Object(Option<Bytes>),
     Hosted(Hosted),
+    Location(Location),
+    Elsewhere,
+}
+
+/// What one node knows of where a group runs. Only `replica` is sure to be current.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Location {
+    /// This node, the members of all of its groups, and their addresses.
+    pub nodes: BTreeMap<NodeId, String>,
+    pub has_catalog: bool,
+    /// The newest one with this id that the node has a replica or a record of.
+    pub generation: Option<Generation>,
+    pub members: Vec<NodeId>,
+    pub replica: Option<(Generation, Fitness)>,
+    /// Why a replica is unfit.
+    pub problem: Option<Error>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

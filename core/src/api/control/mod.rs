@@ -6,9 +6,11 @@
 //! | part | is |
 //! |---|---|
 //! | `session.rs` | the clients that programs and `raftctl` hold |
-//! | `endpoints.rs` | how they connect from another host |
+//! | `router.rs`, `search.rs` | a client's choice of a member for each group |
+//! | `connections.rs`, `endpoints.rs` | its connections, and how it connects from another host |
 //! | `server.rs`, `share.rs` | the node's end of a connection, and its limit on memory |
 //! | `answers.rs` | what the node does for each request, and who may ask for it |
+//! | `groups.rs` | the same for the calls of clients to a group |
 //! | `forwarding.rs` | passes a command on to the leader of its group, or to a named node |
 //! | `caller.rs` | the asking end of a connection |
 //! | `messages.rs` | the requests and answers |
@@ -18,19 +20,27 @@
 
 mod answers;
 mod caller;
+mod connections;
 mod endpoints;
 mod forwarding;
+mod groups;
 mod link;
 mod messages;
+mod router;
+mod search;
 mod server;
 mod session;
 mod share;
 
+#[cfg(feature = "internals")]
+pub use crate::runtime::Fitness;
 pub(super) use answers::answer_locally;
 pub use endpoints::Endpoints;
 pub use messages::{
-    Answer, ArchiveCall, GroupCommand, GroupView, Hosted, HostedReplica, NodeCommand, Request,
-    Summary,
+    Answer, ArchiveCall, GroupCall, GroupCommand, GroupView, Hosted, HostedReplica, NodeCommand,
+    Request, Summary,
 };
+pub(super) use router::Course;
+pub use router::Router;
 pub(super) use server::serve;
 pub use session::{ControlClient, Session};

@@ -17,8 +17,6 @@ use crate::os::stream::Stream;
 use crate::runtime::{Admitted, Callback, Cancel, NodeHandle, Origin, Source};
 use crate::types::error::{Code, Error, Outcome, Result};
 
-/// Another node only forwards commands, which are short.
-const FORWARDED_BYTES_MAX: usize = 64 << 10;
 /// How many requests of one connection may run at a time.
 const RUNNING_MAX: usize = 1 << 18;
 /// About what the task of a request takes.
@@ -30,17 +28,14 @@ const SMALL_ANSWER_BYTES: usize = 256;
 pub(in crate::api) fn serve(node: Arc<NodeHandle>, stream: Box<dyn Stream>, admitted: Admitted) {
     let poller = node.control().poller().clone();
     let watch = poller.new_watch();
-    let (bytes_max, share) = match admitted.origin() {
-        Origin::Socket(_) => (REQUEST_BYTES_MAX, None),
-        Origin::Peer(_) => (FORWARDED_BYTES_MAX, None),
-        Origin::Client(_) => (REQUEST_BYTES_MAX, Some(Share::new(node.control().client_bytes()))),
-    };
+    let is_remote = !matches!(admitted.origin(), Origin::Socket(_));
+    let share = is_remote.then(|| Share::new(node.control().client_bytes()));
     // Only with keepalive is the host of an idle client noticed to be gone.
-    if share.is_some() && stream.prepare().is_err() {
+    if is_remote && stream.prepare().is_err() {
         return;
     }
     // After a shortage the client finds its connection closed.
-    let Ok(link) = Link::new(stream, &watch, Order::Interleaved, bytes_max) else { return };
+    let Ok(link) = Link::new(stream, &watch, Order::Interleaved, REQUEST_BYTES_MAX) else { return };
     let running = Mutex::new(Running { share, ..Running::default() });
     let requests = Arc::new(Requests { outbox: link.outbox().clone(), running });
     poller.add(&watch, Server { node, admitted, link, requests });
@@ -66,7 +61,7 @@ struct Running {
     bytes: usize,
     /// Of the requests that have arrived in part.
     unfinished_bytes: usize,
-    /// Only clients have one.
+    /// The processes of this host have none.
     share: Option<Share>,
 }
 

@@ -19,7 +19,6 @@ use crate::os::stream::Stream;
 use crate::runtime::Poller;
 use crate::types::error::{Code, Error, Result};
 
-const ANSWER_BYTES_MAX: usize = 2_000 << 20;
 /// `raftctl` considers a node hung that has not answered a ping for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// How long it waits for a process that is opening or closing the directory.
@@ -29,7 +28,7 @@ const TRANSITION_MAX: Duration = Duration::from_secs(2);
 fn start_caller(scheduler: &Scheduler, stream: Box<dyn Stream>) -> Result<Caller> {
     let poller = Arc::<Poller>::default();
     poller.start(&scheduler.0.system)?;
-    let caller = Caller::new(&poller, stream, ANSWER_BYTES_MAX).inspect_err(|_| poller.close())?;
+    let caller = Caller::new(&poller, stream).inspect_err(|_| poller.close())?;
     let ended = caller.ended();
     scheduler::start(Box::pin(async move {
         ended.await;
@@ -38,7 +37,7 @@ fn start_caller(scheduler: &Scheduler, stream: Box<dyn Stream>) -> Result<Caller
     Ok(caller)
 }
 
-/// A connection to a control handler of a node, which is usually in another process, or on another
+/// A connection to a control handler of a node, which is usually in another process of this
 /// host: see [`Node::add_control_handler`](crate::Node::add_control_handler). Dropping it closes
 /// the connection.
 ///
@@ -79,6 +78,8 @@ impl ControlClient {
     ///
     /// **Errors**: also `Busy` if the node has too many clients; `HandshakeRefused`;
     /// `WrongIdentity` if it is of another cluster than an earlier one.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
     pub fn dial(
         scheduler: &Scheduler,
         (endpoints, address): (&Endpoints, &str),

@@ -290,6 +290,11 @@ impl<C> Replica<C> {
         self.machine.is_open()
     }
 
+    /// Whether the state machine has applied the log through `index`, and no restore is pending.
+    pub fn has_state_through(&self, index: Index) -> bool {
+        self.machine.has_state() && self.machine.applied() >= index
+    }
+
     /// The term of an entry; `None` if the log does not have it.
     pub fn term_of(&self, index: Index) -> Option<Term> {
         self.phase.consensus()?.log().term_of(index)

@@ -6,6 +6,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
 use super::group_handle::GroupHandle;
+use super::query::Query;
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::os::lock::{Condvar, Mutex};
 use crate::types::error::Result;
@@ -57,6 +58,11 @@ pub(crate) enum Call {
         batch: Arc<Batch>,
         position: usize,
     },
+    /// A read, after which the query goes to the state machine.
+    Query {
+        callback: Callback,
+        query: Box<Query>,
+    },
 }
 
 /// The results of a batch, collected until all have arrived.
@@ -86,6 +92,7 @@ impl Call {
             Call::One { callback, bytes } => Some(Delivery::One { callback, result, bytes }),
             Call::Waiting { callback } => Some(Delivery::Waiting { callback, result }),
             Call::InBatch { batch, position } => batch.put(position, result),
+            Call::Query { callback, .. } => Some(Delivery::One { callback, result, bytes: 0 }),
         }
     }
 }

@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Instant;
 
+use serde::{Deserialize, Serialize};
+
 use super::super::memory::{Account, Budget, PendingBytes, Refusal};
 use super::super::system::System;
 use super::saving_state::OldStateSave;
@@ -16,10 +18,11 @@ use crate::machine::ThreadPool;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Indexes, Wanted, FORMATION_INDEX};
-use crate::types::charter::{Charter, Generation};
+use crate::types::charter::{generation_of, Charter, Generation};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
+use crate::types::message::PeerIdentity;
 use crate::types::problem::{Observed, Problem, ProblemKind};
 use crate::types::status::{GroupStatus, Member, Role};
 
@@ -37,6 +40,8 @@ pub(crate) struct GroupHandle {
     /// `None` unless a catalog has started the group.
     pub(crate) charter: Option<Arc<Charter>>,
     pub(crate) proposal_timeout_ticks: u64,
+    /// See [`Machine::private`](crate::Machine::private).
+    pub(crate) is_private: bool,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
     pending_count: AtomicUsize,
@@ -137,6 +142,16 @@ impl View {
     }
 }
 
+/// How well a replica can serve a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Fitness {
+    /// It has no leader or no state, or is out of service.
+    Unfit,
+    /// It has a problem that may delay calls, such as a lag.
+    Impaired,
+    Ready,
+}
+
 /// The progress of a snapshot transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Moved {
@@ -155,6 +170,7 @@ impl GroupHandle {
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options: Arc::new(options),
             charter: None,
+            is_private: false,
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),
@@ -325,6 +341,26 @@ impl GroupHandle {
         status.pending_proposals = self.pending_count.load(Ordering::Relaxed) as u64;
         status.pending_bytes = self.pending_bytes.get();
         status
+    }
+
+    /// Also returns the generation of the group, even if the program has started this replica.
+    pub(crate) fn fitness(&self) -> (Generation, Fitness) {
+        let View { status, condition, problems, .. } = &*self.view();
+        let has_state = condition.as_ref().is_some_and(|it| !it.is_restoring && !it.has_lost_state);
+        let serves =
+            status.leader.is_some() && status.failure.is_none() && status.applied_index > 0;
+        let fitness = match () {
+            () if !has_state || !serves => Fitness::Unfit,
+            () if problems.problems().iter().all(Problem::is_warning) => Fitness::Ready,
+            () => Fitness::Impaired,
+        };
+        (self.generation().max(generation_of(status.formation)), fitness)
+    }
+
+    pub(crate) fn has_member(&self, peer: PeerIdentity) -> bool {
+        let is_peer =
+            |it: &Member| (it.node_id, it.incarnation) == (peer.node_id, peer.incarnation);
+        self.view().members.iter().any(is_peer)
     }
 
     /// The current term, if this replica leads the group.

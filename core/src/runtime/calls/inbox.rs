@@ -156,7 +156,7 @@ pub(crate) struct NewMachine {
 
 impl NewMachine {
     /// Calls the program's code, so it must not run on the event loop.
-    pub(crate) fn new(Machine { handler, pool }: Machine) -> NewMachine {
+    pub(crate) fn new(Machine { handler, pool, .. }: Machine) -> NewMachine {
         NewMachine {
             kind: handler.kind(),
             quick: handler.quick(),

@@ -8,6 +8,7 @@ pub(crate) mod events;
 pub(crate) mod group_handle;
 pub(crate) mod history;
 pub(crate) mod inbox;
+pub(crate) mod query;
 pub(crate) mod running_groups;
 pub(crate) mod saving_state;
 pub(crate) mod subscriptions;

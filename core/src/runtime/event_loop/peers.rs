@@ -120,6 +120,8 @@ impl Peers {
         let known = peers.iter().filter(|(peer, _)| !peer.incarnation.is_nil());
         let known: HashSet<NodeId> = known.map(|(peer, _)| peer.node_id).collect();
         peers.retain(|(peer, _)| !peer.incarnation.is_nil() || !known.contains(&peer.node_id));
+        let addresses = peers.iter().map(|(peer, address)| (peer.node_id, address.clone()));
+        self.node.monitor().set_listed_nodes(addresses.collect());
         self.missed_groups.set_members(peers.iter().map(|(peer, _)| *peer));
         let members = peers.iter().map(|(peer, _)| *peer).filter(|it| !it.incarnation.is_nil());
         let with_silence = |peer| (peer, self.silent_ticks.get(&peer).copied().unwrap_or(0));

@@ -13,6 +13,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
+use super::super::calls::query::Query;
 use super::super::calls::GroupKey;
 use super::super::supervisor::LatestJob;
 use super::super::system::System;
@@ -33,6 +34,7 @@ use crate::types::message::AppliedEntry;
 pub(in crate::runtime) enum Work {
     Open,
     Apply(Vec<AppliedEntry>),
+    Query(Box<Query>),
     Task(Task),
     /// Drop a prepared snapshot, which runs the program's code.
     Release(Box<dyn SnapshotSaver>),
@@ -312,7 +314,7 @@ impl MachineQueue {
         let mut state = self.state.lock();
         state.closed = true;
         self.cancellation.cancel();
-        state.keep_releases();
+        let _discarded = state.keep_releases();
         state.on_dropped = Some(done);
         self.schedule_thread(state);
     }
@@ -360,6 +362,7 @@ impl MachineQueue {
         match work {
             Work::Open => self.open(),
             Work::Apply(entries) => self.apply(entries),
+            Work::Query(query) => self.query(*query),
             Work::Task(task) => task(self),
             Work::Release(saver) => {
                 drop_quietly(self.group_id, saver);
@@ -394,6 +397,20 @@ impl MachineQueue {
         self.call(Request::Apply(Apply { entries, reply }));
     }
 
+    fn query(self: &Arc<MachineQueue>, Query { data, answer, .. }: Query) {
+        if answer.is_canceled() {
+            return self.answered(None);
+        }
+        let (queue, answer) = (self.clone(), self.until_stopped(answer));
+        let reply = Reply::new(move |result| {
+            // After a stop, the result says only that it was cancelled.
+            let answer = answer.take().filter(|_| !queue.is_stopped());
+            queue.answered(None);
+            drop(answer.map(|answer| answer.send(result)));
+        });
+        self.call(Request::Query(data, reply));
+    }
+
     /// Returns a reply that delivers the answer to the event loop, and lets the next request begin.
     fn reply<T: Send + 'static>(
         self: &Arc<MachineQueue>,
@@ -417,6 +434,7 @@ impl MachineQueue {
     /// Completes the current request, so that the next one may begin. `answer` is `None` if the
     /// event loop gets it another way.
     pub(in crate::runtime) fn answered(self: &Arc<MachineQueue>, answer: Option<MachineAnswer>) {
+        let _discarded;
         let mut state = self.state.lock();
         state.busy = false;
         if state.closed {
@@ -425,7 +443,7 @@ impl MachineQueue {
         self.has_open_request.store(false, Ordering::Relaxed);
         if answer.as_ref().is_some_and(MachineAnswer::is_failure) {
             state.failed = true;
-            state.keep_releases();
+            _discarded = state.keep_releases();
         }
         match answer {
             Some(answer) if state.inline && state.answers_in_inbox == 0 => {
@@ -501,9 +519,13 @@ impl Caller for MachineQueue {
 }
 
 impl State {
-    /// Drops all queued work except the releases of the program's objects.
-    fn keep_releases(&mut self) {
-        self.waiting.retain(|work| matches!(work, Work::Release(_)));
+    /// Removes all queued work except the releases of the program's objects. Drop the result after
+    /// the lock, since that completes queries.
+    fn keep_releases(&mut self) -> VecDeque<Work> {
+        let others;
+        (self.waiting, others) =
+            self.waiting.drain(..).partition(|it| matches!(it, Work::Release(_)));
+        others
     }
 }
 

@@ -253,6 +253,7 @@ impl NodeHandle {
         let mut group =
             group.on_node(self.system.clone(), self.groups.budget.clone(), machine.pool, charter);
         group.metrics = Arc::new(GroupMetrics::new(self.groups.counters.clone()));
+        group.is_private = machine.is_private;
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.
         let machine = NewMachine::new(machine);

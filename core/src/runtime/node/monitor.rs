@@ -22,6 +22,7 @@ pub(crate) struct Monitor {
     sync_times: Histogram,
     /// Round-trip time to each peer.
     round_trips: Mutex<BTreeMap<NodeId, Histogram>>,
+    listed_nodes: Mutex<BTreeMap<NodeId, String>>,
 }
 
 /// As of the last tick.
@@ -60,6 +61,7 @@ impl Monitor {
             wants_free_space: AtomicBool::new(false),
             sync_times: Histogram::default(),
             round_trips: Mutex::default(),
+            listed_nodes: Mutex::default(),
         }
     }
 
@@ -78,6 +80,11 @@ impl Monitor {
     /// A node that can be reached, and whether its log has space.
     pub(super) fn reachable(&self, node_id: NodeId) -> Option<(PeerIdentity, bool)> {
         self.observations.lock().reachable_nodes.iter().copied().find(|it| it.0.node_id == node_id)
+    }
+
+    /// The other members of all groups, and their addresses.
+    pub(crate) fn listed_nodes(&self) -> BTreeMap<NodeId, String> {
+        self.listed_nodes.lock().clone()
     }
 
     pub(super) fn with_metrics<T>(
@@ -125,6 +132,10 @@ impl Monitor {
 
     pub fn set_reachable_nodes(&self, nodes: Vec<(PeerIdentity, bool)>) {
         self.observations.lock().reachable_nodes = nodes;
+    }
+
+    pub fn set_listed_nodes(&self, nodes: BTreeMap<NodeId, String>) {
+        *self.listed_nodes.lock() = nodes;
     }
 
     pub fn replace_loopback(&self, problem: Option<Problem>) -> Option<Problem> {

@@ -30,7 +30,7 @@ use super::{Changes, Command, Cursor, KeyRange, Page, Part, Query, Response, Rev
 use super::{StoreStatus, Txn, TxnResult};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
-use crate::{Code, Error, Group, GroupOptions, Outcome, Result, Scheduler};
+use crate::{Code, Error, Group, Outcome, Result, Scheduler};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
@@ -77,24 +77,6 @@ impl Client {
             closing.finish_close(member.stop().await);
         });
         client
-    }
-
-    fn of_remote() -> Result<(Arc<Client>, Closer)> {
-        let timeout = Duration::from_millis(GroupOptions::default().proposal_timeout_ms);
-        Ok(Client::new(Scheduler::new()?, timeout, true))
-    }
-
-    /// Blocks until `reach` has given a new client its route, and closes the client if that fails.
-    fn open<F: Future<Output = Result<()>> + Send + 'static>(
-        (client, closer): (Arc<Client>, Closer),
-        reach: impl FnOnce(Closer) -> F,
-    ) -> Result<Arc<Client>> {
-        if let Err(error) = client.scheduler.spawn(reach(closer)).wait() {
-            // On a thread of the library, this only begins to close.
-            let _ = client.scheduler.close_after(async { Ok(()) }).wait();
-            return Err(error);
-        }
-        Ok(client)
     }
 
     fn new(scheduler: Scheduler, timeout: Duration, fails_over: bool) -> (Arc<Client>, Closer) {
@@ -337,22 +319,12 @@ impl Client {
 
 /// Whether the member is out of service, which another need not be.
 fn is_of_member(code: Code) -> bool {
-    use Code::{ApplyFailed, Corrupted, Forming, Io, Removed, RestoreFailed, WrongIdentity};
-    matches!(code, Forming | Removed | Io | Corrupted | WrongIdentity | ApplyFailed | RestoreFailed)
+    use Code::{ApplyFailed, Corrupted, Forming, Io, Removed, RestoreFailed, StorageFailed};
+    matches!(code, Forming | Removed | Io | Corrupted | StorageFailed | ApplyFailed | RestoreFailed)
+        || code == Code::WrongIdentity
 }
 
 impl Closer {
-    /// A latch that is set when the member may be stopped.
-    fn into_latch(self) -> Arc<Latch> {
-        let (stop, scheduler) = (Arc::<Latch>::default(), self.client.scheduler.clone());
-        let stopping = stop.clone();
-        detach(&scheduler, async move {
-            self.wait().await;
-            stopping.set();
-        });
-        stop
-    }
-
     /// Completes when the member may be stopped.
     async fn wait(self) {
         let Closer { client, unfinished, finished } = self;

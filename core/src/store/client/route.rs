@@ -10,7 +10,7 @@ use crate::store::command::{decode, encode, unexpected_answer};
 use crate::store::member::Member;
 use crate::store::request::{Answer, Request};
 use crate::store::waiting::Deadline;
-use crate::{Code, ControlClient, Error, Result, Scheduler};
+use crate::{Bytes, Code, ControlClient, Error, GroupId, Result, Router, Scheduler};
 
 /// The process that runs the node gives up earlier than its client, so that its reason arrives in
 /// time: by a quarter of the timeout, up to this.
@@ -19,7 +19,10 @@ const ANSWER_MARGIN_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(super) enum Backend {
     Local(Arc<Member>),
+    /// Another process of this host.
     Remote(Arc<ControlClient>),
+    /// Any member of this group, with the name of its handler.
+    Routed(Arc<Router>, GroupId, Arc<str>),
 }
 
 pub(super) struct Route(Mutex<Result<Backend>>);
@@ -74,6 +77,14 @@ impl Route {
             Backend::Remote(control) => {
                 Box::pin(call(&control, scheduler, request, deadline.left())).await
             }
+            Backend::Routed(router, group_id, name) => {
+                let timeout = deadline.left().saturating_add(request.wait());
+                let encoded =
+                    |left: Duration| encode(&(request, left.saturating_sub(request.wait())));
+                let call =
+                    router.call((group_id, &name), request.is_repeatable(), timeout, encoded);
+                decode_answer(Box::pin(call).await)
+            }
         }
     }
 }
@@ -91,17 +102,22 @@ pub(super) async fn call(
     let silent = "the process that runs the node has not answered in time: it may lack a \
                   quorum, or be stopped or overloaded";
     match Deadline::after(scheduler, patience).limit(sent).await {
-        Ok(Some(Ok(answer))) => decode(&answer).ok_or_else(unexpected_answer),
-        Ok(Some(Err(mut error))) => {
-            // That process is closing the store, and another will take over.
-            if let Code::Closed | Code::Stopped = error.code {
-                error.code = Code::Unreachable;
-                error.message = "the process that ran the node has closed the store".into();
-            }
-            Err(error)
-        }
+        Ok(Some(answer)) => decode_answer(answer),
         Ok(None) => Err(Error::unknown(Code::Timeout, silent)),
         Err(closed) => Err(Error::unknown(closed.code, closed.message)),
+    }
+}
+
+fn decode_answer(answer: Result<Bytes>) -> Result<Answer> {
+    match answer {
+        Ok(answer) => decode(&answer).ok_or_else(unexpected_answer),
+        // That process is closing the store, and another will take over.
+        Err(mut error) if matches!(error.code, Code::Closed | Code::Stopped) => {
+            error.code = Code::Unreachable;
+            error.message = "the process that ran the node has closed the store".into();
+            Err(error)
+        }
+        Err(error) => Err(error),
     }
 }
 

@@ -11,7 +11,7 @@ use super::{Client, Closer, Pauses};
 use crate::store::invalid;
 use crate::store::member::Member;
 use crate::store::request::{content, handler_name, Answer, Identity, Request};
-use crate::store::waiting::{detach, unless};
+use crate::store::waiting::{detach, unless, Latch};
 use crate::{
     Code, ControlClient, Error, GroupId, GroupOptions, Machine, Node, NodeOptions, Result,
     Scheduler,
@@ -58,13 +58,19 @@ impl Site {
 
     /// A client that has reached the member. Blocks.
     pub fn open(self: &Arc<Site>) -> Result<Arc<Client>> {
-        let site = self.clone();
-        Client::open(self.new_client()?, |closer| async move {
+        let (site, (client, closer)) = (self.clone(), self.new_client()?);
+        let reach = async move {
             let client = closer.client.clone();
             client.route.set(site.reach_first(&client).await?);
             detach(&client.scheduler, site.supervise(closer));
             Ok(())
-        })
+        };
+        if let Err(error) = client.scheduler.spawn(reach).wait() {
+            // On a thread of the library, this only begins to close.
+            let _ = client.scheduler.close_after(async { Ok(()) }).wait();
+            return Err(error);
+        }
+        Ok(client)
     }
 
     /// For a forked child: a client whose calls wait until it has reached the member.
@@ -98,7 +104,12 @@ impl Site {
 
     /// Keeps the client connected, until it closes.
     async fn supervise(self: Arc<Site>, closer: Closer) {
-        let (client, stop) = (closer.client.clone(), closer.into_latch());
+        let (client, stop) = (closer.client.clone(), Arc::<Latch>::default());
+        let stopping = stop.clone();
+        detach(&client.scheduler, async move {
+            closer.wait().await;
+            stopping.set();
+        });
         let result = loop {
             match client.route.backend() {
                 Some(Backend::Local(member)) => {
@@ -110,8 +121,8 @@ impl Site {
                     control.close();
                     client.route.interrupt("the process that ran the node has ended");
                 }
-                None if client.closing.is_set() => break Ok(()),
-                None => self.reach_again(&client).await,
+                _ if client.closing.is_set() => break Ok(()),
+                _ => self.reach_again(&client).await,
             }
         };
         client.finish_close(result);

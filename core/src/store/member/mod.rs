@@ -24,7 +24,7 @@ use self::expiry::LeaseDeadlines;
 use self::machine::Applied;
 use self::maintenance::Maintenance;
 use super::command::{decode, encode, unexpected_answer};
-use super::request::{handler_name, Answer, Freshness, Identity, Members, Request, WriteKind};
+use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKind};
 use super::state::{State, Summary};
 use super::waiting::{detach, unless, Deadline, Latch};
 use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Page, Query, Response};
@@ -85,7 +85,7 @@ impl Member {
         }
         let (scheduler, applied) = (node.scheduler()?, Arc::new(Applied::new()));
         let machine = StoreMachine { applied: applied.clone(), scheduler: scheduler.clone() };
-        let machine = wrap(machine).on_reserved_threads();
+        let machine = wrap(machine).on_reserved_threads().private();
         let member = Arc::new(Member {
             node: node.clone(),
             scheduler,
@@ -211,11 +211,6 @@ impl Member {
             }
             Request::Health => Answer::Health(self.node.health()?),
             Request::Metrics => Answer::Metrics(self.node.metrics()?),
-            Request::Members => {
-                let addresses = self.group.members()?.into_iter().map(|it| it.address).collect();
-                let is_ready = self.group.status()?.ready && self.has_leader();
-                Answer::Members(Members { addresses, is_ready })
-            }
         })
     }
 

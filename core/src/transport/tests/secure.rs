@@ -110,7 +110,7 @@ fn who_is_not_the_node_that_it_says_it_is_is_refused() {
     let why = dial_as(&mut two, 1, Some(security(&other, 1)), 2);
     assert!(why.contains("another authority"), "{why}");
     let why = dial_as(&mut two, 1, None, 3);
-    assert!(why.contains("has neither `cluster_key` nor `certificate`"), "{why}");
+    assert!(why.contains("a node needs `cluster_key` or `certificate`"), "{why}");
     assert!(two.transport.peers.len() <= 1, "it dials nobody whom strangers name");
 }
 

@@ -1,8 +1,8 @@
 //! Clients of other hosts: how they move between members, and what their keys allow.
 
-use libraft::control::{ArchiveCall, GroupCommand, Request, Session};
+use libraft::control::{ArchiveCall, Endpoints, GroupCommand, Request, Session};
 use libraft::store::{KeyRange, LimitChanges, LockOptions, Operation, Renewal, Txn};
-use libraft::{generate_client_key, generate_cluster_key, Change, ClientRole, Code, Endpoints};
+use libraft::{generate_client_key, generate_cluster_key, Change, ClientRole, Code};
 use libraft::{NodeOptions, Pending, Result};
 use ClientRole::{Admin, Read, Write};
 

@@ -190,6 +190,7 @@ impl RequestHandler for RegisterMachine {
             Request::Open(reply) => self.open(reply),
             Request::Apply(request) => self.apply(request),
             Request::Sync(reply) => self.sync(reply),
+            Request::Query(_, reply) => reply.send(Err(MachineError::no_query())),
             Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
             Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
             Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),

@@ -107,6 +107,7 @@ pub const FUNCTIONS: &[(&str, &str)] = &[
     ("Lock.unlock", "lease_release"),
     ("Lock.valid_for", "lease_valid_for_ms"),
     ("Catalog.group", "catalog_get_group"),
+    ("Client.close", "client_close"),
 ];
 
 /// The classes that C lacks.

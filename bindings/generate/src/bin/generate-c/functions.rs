@@ -103,13 +103,18 @@ impl Function {
         result: &Type,
         made: &str,
     ) -> Result<Option<Function>> {
+        self.parameters += "how: *const libraft_call_options, call: *mut *mut libraft_call,";
+        if *result == Type::Bytes {
+            self.body += &format!("submit::call_with_bytes({made}, how, call)");
+            self.text += " Result: `result` of libraft_call_get_completion.";
+            return Ok(None);
+        }
         // Results that look alike in C must have one type in Rust, since a getter checks that.
         let (kept, convert) = match result {
             Type::Record(_) => (Type::Optional(result.clone().into()), ".map(|it| it.map(Some))"),
             Type::Duration => (Type::Number, ".map(|it| it.map(boundary::milliseconds))"),
             _ => (result.clone(), ""),
         };
-        self.parameters += "how: *const libraft_call_options, call: *mut *mut libraft_call,";
         self.body += &format!("submit::call({made}{convert}, how, call)");
         if *result == Type::Nothing {
             return Ok(None);

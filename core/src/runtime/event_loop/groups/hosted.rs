@@ -11,14 +11,15 @@ use crate::replica::{ConditionKey, Effects, Event, Liveness, Outline, Replica, S
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
+use crate::runtime::calls::query::Query;
 use crate::runtime::calls::GroupKey;
-use crate::runtime::machine::queue::{describe, MachineQueue};
+use crate::runtime::machine::queue::{describe, MachineQueue, Work};
 use crate::runtime::memory::Account;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::snapshots::restore::Restore;
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::ids::{GroupId, Index, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 
 /// The other members of a group, with their addresses.
@@ -338,6 +339,14 @@ impl HostedGroup {
                 let message = describe("open", self.id(), &error);
                 Some(Event::MachineFailed { error: Error::rejected(Code::OpenFailed, message) })
             }
+        }
+    }
+
+    /// Queues a query whose read has completed at `index`. A read may complete while a restore is
+    /// under way, which could leave half a state.
+    pub(super) fn query(&self, query: Box<Query>, index: Index) {
+        if self.replica().is_some_and(|replica| replica.has_state_through(index)) {
+            self.queue.push(Work::Query(query));
         }
     }
 

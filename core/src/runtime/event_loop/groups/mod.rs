@@ -439,9 +439,15 @@ impl Groups {
         if effects.completions.is_empty() {
             return;
         }
-        let group = self.hosted.get(&key).map(|hosted| &hosted.group);
-        let done = effects.completions.drain(..);
-        let done = done.filter_map(|(call, result)| call.finish(result));
+        let hosted = self.hosted.get(&key);
+        let group = hosted.map(|hosted| &hosted.group);
+        let done = effects.completions.drain(..).filter_map(|done| match (done, hosted) {
+            ((Call::Query { callback, query }, Ok(read)), Some(hosted)) => {
+                hosted.query(query, read.index);
+                Call::One { callback, bytes: 0 }.finish(Ok(read))
+            }
+            ((call, result), _) => call.finish(result),
+        });
         self.deliveries.extend(done.map(|delivery| Delivered::Call(group.cloned(), delivery)));
     }
 

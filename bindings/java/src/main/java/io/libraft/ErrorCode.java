@@ -76,7 +76,7 @@ public enum ErrorCode {
      * yet.
      */
     FORMING(207),
-    /** There is no such group on this node. */
+    /** There is no such group on this node. For a client, on any node. */
     GROUP_NOT_FOUND(301),
     /** The group already runs on this node. */
     GROUP_EXISTS(302),
@@ -153,6 +153,8 @@ public enum ErrorCode {
     RESTORE_FAILED(505),
     /** {@code sync} of the state machine failed, and the group stopped on this node. */
     SYNC_FAILED(506),
+    /** {@code query} failed, or the state machine has none. The group continues. */
+    QUERY_FAILED(507),
     /** The address to listen on is in use. */
     ADDRESS_IN_USE(601),
     /** An address has the wrong form, or its host name cannot be resolved. */
@@ -234,8 +236,8 @@ public enum ErrorCode {
                     details.outcome() == Outcome.UNKNOWN
                             ? new OutcomeUnknownException(details)
                             : new ClosedException(details);
-            case APPLY_FAILED, OPEN_FAILED, MACHINE_AHEAD, SAVE_FAILED, RESTORE_FAILED, SYNC_FAILED
-                    ->
+            case APPLY_FAILED, OPEN_FAILED, MACHINE_AHEAD, SAVE_FAILED, RESTORE_FAILED, SYNC_FAILED,
+                    QUERY_FAILED ->
                     new StateMachineException(details);
             case IO, CORRUPTED, DIRECTORY_IN_USE, WRONG_IDENTITY, NEWER_FORMAT, PERMISSION_DENIED,
                     STORAGE_FAILED, ADDRESS_IN_USE, BACKUPS_EXIST, HANDSHAKE_REFUSED ->

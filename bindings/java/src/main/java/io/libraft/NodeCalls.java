@@ -60,6 +60,17 @@ abstract class NodeCalls extends NativeObject {
     }
 
     /**
+     * A client for the groups of this node, and for all groups of its catalog, wherever they
+     * run. It connects as this node, and so needs neither a key nor {@code clientsMax}. Each
+     * call returns another client, with connections of its own.
+     *
+     * @return the result
+     */
+    public Client client() {
+        return handle.call("Node.client", Client::read);
+    }
+
+    /**
      * Moves the leadership of all groups to other nodes, and keeps it away until {@code
      * undrain} or a restart. The node keeps its votes. Completes when it leads no group that
      * has another voter.

@@ -1,0 +1,66 @@
+//! The calls of a client.
+
+use std::sync::Arc;
+
+use libraft::{Bytes, GroupId, Pending};
+
+use super::Change;
+use crate::open::Open;
+
+/// Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. See
+/// `docs/clients.md`.
+///
+/// A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up its
+/// replica, the client finds another. It repeats a query, and any call that was rejected, until the
+/// timeout: by default 10 seconds. Calls that are in flight together take effect in any order.
+///
+/// A call fails with [`Code::GroupNotFound`] or [`Code::PermissionDenied`]; with [`Code::Busy`] if
+/// the pending calls have 128 MiB. At its timeout it has the error of its last attempt, such as
+/// [`Code::Unreachable`] or [`Code::NoLeader`].
+#[derive(Clone)]
+pub struct Client {
+    inner: libraft::Client,
+    _open: Arc<Open>,
+    _node: Option<Arc<Open>>,
+}
+
+impl Client {
+    /// Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`.
+    ///
+    /// If the member fails after it has got the entry, the outcome is unknown, and the entry is not
+    /// sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the proposal
+    /// of a member does, and with [`Code::Unsupported`] for a store or the catalog.
+    pub fn propose(&self, group_id: GroupId, data: Bytes) -> Pending<'_, Bytes> {
+        self.inner.propose(group_id, data)
+    }
+
+    /// A linearizable read: returns what the query callback of the group's state machine answers on
+    /// one member. It needs the role `read`.
+    ///
+    /// Fails with [`Code::QueryFailed`] or [`Code::TooLarge`], and with [`Code::Unsupported`] for a
+    /// store or the catalog.
+    pub fn query(&self, group_id: GroupId, data: Bytes) -> Pending<'_, Bytes> {
+        self.inner.query(group_id, data)
+    }
+
+    /// Changes the membership of any group, also of a store or the catalog, as a member does. It
+    /// needs the role `admin`. So a new node can add itself.
+    pub fn change_membership(&self, group_id: GroupId, changes: Vec<Change>) -> Pending<'_, ()> {
+        self.inner.change_membership(group_id, changes.into_iter().map(|it| it.0))
+    }
+
+    /// Closes the client. Pending calls fail with [`Code::Closed`], and a proposal may still take
+    /// effect. By default the call has no timeout. Closing a closed client does nothing.
+    #[doc(hidden)]
+    pub fn close(&self) -> Pending<'_, ()> {
+        self.inner.close()
+    }
+}
+
+#[doc(hidden)]
+impl Client {
+    /// The client of a node keeps that `node` open.
+    pub(super) fn new(inner: libraft::Client, open: Arc<Open>, node: Option<Arc<Open>>) -> Client {
+        Client { inner, _open: open, _node: node }
+    }
+}

@@ -1,0 +1,228 @@
+//! A client: proposals and queries for any group, from any process.
+
+use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::control::{Course, GroupCall, Router};
+use super::pending::Pending;
+use super::scheduler::Scheduler;
+use crate::options::GroupOptions;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, ErrorKind, Outcome, Result};
+use crate::types::ids::GroupId;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// For the calls of one client, each with about what its task takes.
+const PENDING_BYTES_MAX: usize = 128 << 20;
+const CALL_OVERHEAD_BYTES: usize = 2 << 10;
+
+/// Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. All
+/// clones refer to the same client, which closes when the last one is dropped.
+///
+/// A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up its
+/// replica, the client finds another. It repeats a query, and any call that was rejected, until the
+/// [timeout](Pending::timeout): by default 10 seconds. A call never passes from a deleted group to
+/// a new one with the same id.
+///
+/// **Threads**: every method may be called from any thread, and only `connect` blocks. Calls that
+/// are in flight together take effect in any order.
+///
+/// **Errors**: `GroupNotFound`; `PermissionDenied`; `Busy` if the pending calls have 128 MiB;
+/// `Closed`; `Forked` in a child process, which needs a client of its own. At the timeout, the
+/// error of the last attempt, such as `Unreachable` or `NoLeader`.
+#[derive(Clone)]
+pub struct Client(Arc<Owner>);
+
+/// Closes the client when the last clone is dropped.
+struct Owner(Arc<Shared>);
+
+struct Shared {
+    router: Router,
+    pending_bytes: AtomicUsize,
+}
+
+/// Counts as a pending call, until it is dropped.
+struct Room(Arc<Shared>, usize);
+
+impl Client {
+    /// Connects to a cluster whose nodes have `clients_max`, and learns its other nodes. Blocks
+    /// until one of `addresses` has answered, for about 10 seconds at most.
+    ///
+    /// `client_key` is empty if the connections of the nodes are plain. Otherwise it is one of
+    /// these, or the path of a file that has it, which is read for each new connection:
+    ///
+    /// - a text from [`generate_client_key`](crate::generate_client_key);
+    /// - with your own authority, PEM: the client's certificate, then those of the authorities, and
+    ///   its private key.
+    ///
+    /// **Errors**: `Unreachable`, `PermissionDenied`, `HandshakeRefused`; `AddressInvalid`;
+    /// `InvalidArgument` for the key, also if it has expired.
+    pub fn connect(
+        addresses: impl IntoIterator<Item = impl Into<String>>,
+        client_key: &str,
+    ) -> Result<Client> {
+        let scheduler = Scheduler::new()?;
+        let addresses = addresses.into_iter().map(Into::into).collect();
+        let client = Router::new(&scheduler, addresses, client_key).and_then(|router| {
+            let client = Client::new(router);
+            let shared = client.0 .0.clone();
+            let connect = async move { shared.router.connect(default_timeout()).await };
+            scheduler.spawn(connect).wait().map(|()| client)
+        });
+        client.inspect_err(|_| drop(scheduler.close_after(async { Ok(()) }).wait()))
+    }
+
+    pub(super) fn new(router: Router) -> Client {
+        Client(Arc::new(Owner(Arc::new(Shared { router, pending_bytes: AtomicUsize::new(0) }))))
+    }
+
+    /// Proposes an entry, and returns the result of `apply`. It needs the role `write`.
+    ///
+    /// If the member fails after it has got the entry, the outcome is unknown, and the entry is not
+    /// sent again. To repeat it safely, give it an id that `apply` remembers.
+    ///
+    /// **Errors**: those of [`Group::propose`](crate::Group::propose); `Unsupported` for a store or
+    /// the catalog.
+    pub fn propose(&self, group_id: GroupId, data: impl AsRef<[u8]>) -> Pending<'static, Bytes> {
+        let data = Bytes::copy_from_slice(data.as_ref());
+        self.call(group_id, data.len(), false, move |left| GroupCall::Propose(data.clone(), left))
+    }
+
+    /// A linearizable read: returns the answer of the state machine's
+    /// [`query`](crate::StateMachine::query) on one member. It needs the role `read`.
+    ///
+    /// **Errors**: `QueryFailed`; `TooLarge` beyond `proposal_bytes_max`; `Unsupported` for a store
+    /// or the catalog.
+    pub fn query(&self, group_id: GroupId, data: impl AsRef<[u8]>) -> Pending<'static, Bytes> {
+        let data = Bytes::copy_from_slice(data.as_ref());
+        self.call(group_id, data.len(), true, move |left| GroupCall::Query(data.clone(), left))
+    }
+
+    /// Like [`Group::change_membership`](crate::Group::change_membership), for any group, also a
+    /// store or the catalog. It needs the role `admin`. So a new node can add itself.
+    pub fn change_membership(
+        &self,
+        group_id: GroupId,
+        changes: impl IntoIterator<Item = Change>,
+    ) -> Pending<'static, ()> {
+        let steps = Vec::from_iter(changes);
+        let change =
+            self.call(group_id, 0, false, move |left| GroupCall::Change(steps.clone(), left));
+        change.map(|done| done.map(drop))
+    }
+
+    /// Closes the client. Pending calls fail, a proposal with an unknown outcome. It completes after
+    /// their callbacks. Closing a closed client does nothing.
+    ///
+    /// **Errors**: only `Forked`.
+    pub fn close(&self) -> Pending<'_, ()> {
+        self.0.close()
+    }
+
+    /// `is_read` says that the call has no effect.
+    fn call(
+        &self,
+        group_id: GroupId,
+        bytes: usize,
+        is_read: bool,
+        call: impl Fn(Duration) -> GroupCall + Send + Sync + 'static,
+    ) -> Pending<'static, Bytes> {
+        let shared = self.0 .0.clone();
+        let pending = Pending::with_limits(move |limits| {
+            let scheduler = shared.router.scheduler().clone();
+            let end = shared.router.end_after(limits.timeout().unwrap_or_else(default_timeout));
+            let course = Course { group_id, end, is_repeatable: is_read, generation: None };
+            scheduler.spawn(limits.unless_ended(async move {
+                let room = Room::take(shared, bytes + CALL_OVERHEAD_BYTES)?;
+                repeat(&room.0.router, course, call).await
+            }))
+        });
+        match is_read {
+            true => pending.without_effect(),
+            false => pending,
+        }
+    }
+}
+
+async fn repeat(
+    router: &Router,
+    mut course: Course,
+    call: impl Fn(Duration) -> GroupCall,
+) -> Result<Bytes> {
+    let mut pause = FIRST_PAUSE;
+    loop {
+        let allowed = router.left(course.end);
+        let mut error = match router.attempt(&mut course, &call).await {
+            Ok(answer) => return Ok(answer),
+            Err(error) => error,
+        };
+        if course.is_repeatable {
+            error.outcome = Outcome::Rejected;
+        }
+        // A hurried last attempt would only lose this one's reason, and its certain outcome.
+        let left = router.left(course.end);
+        let is_out_of_time = left <= 2 * pause || error.code == Code::Timeout && left < allowed / 2;
+        if !may_pass(&error) || is_out_of_time {
+            return Err(error);
+        }
+        router.sleep(pause).await?;
+        pause = (2 * pause).min(PAUSE_MAX);
+    }
+}
+
+/// Whether another attempt is safe, and may succeed later or on another member.
+fn may_pass(error: &Error) -> bool {
+    use Code::{NewerFormat, NoSpace, PermissionDenied, QueryFailed};
+    error.outcome == Outcome::Rejected
+        && !matches!(error.kind(), ErrorKind::Usage | ErrorKind::Internal)
+        && !matches!(error.code, NewerFormat | NoSpace | PermissionDenied | QueryFailed)
+}
+
+fn default_timeout() -> Duration {
+    Duration::from_millis(GroupOptions::default().proposal_timeout_ms)
+}
+
+impl Room {
+    fn take(shared: Arc<Shared>, bytes: usize) -> Result<Room> {
+        let before = shared.pending_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let full = "the client has too many pending calls: wait for some to complete";
+        let room = Some(Room(shared, bytes)).filter(|_| before < PENDING_BYTES_MAX);
+        room.ok_or_else(|| Error::rejected(Code::Busy, full))
+    }
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        self.0.pending_bytes.fetch_sub(self.1, Ordering::Relaxed);
+    }
+}
+
+impl Owner {
+    fn close(&self) -> Pending<'_, ()> {
+        let shared = self.0.clone();
+        self.0.router.scheduler().close_after(async move {
+            shared.router.close();
+            Ok(())
+        })
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        // It is refused only in a forked child, where a thread that is gone may have held a lock.
+        if self.close().on_complete_quick(drop).is_err() {
+            std::mem::forget(self.0.clone());
+        }
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,124 @@
+//! A node's answers to clients that look for a group, or call it. Another node is such a client of
+//! the groups that it is a member of, and of those of its catalog.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::messages::{GroupCall, Location};
+use crate::api::group::Group;
+use crate::api::pending::Pending;
+use crate::diagnostics::printable::printable;
+use crate::runtime::{Callback, Cancel, Fitness, GroupHandle, NodeHandle, Origin};
+use crate::types::client::ClientRole;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::GroupId;
+
+/// How much of a command is repeated in the log.
+const SHOWN_BYTES_MAX: usize = 512;
+
+/// **Errors**: `PermissionDenied` if `origin` is a node that has no rights in the group.
+pub(super) fn check_rights(node: &NodeHandle, origin: &Origin, group: &GroupHandle) -> Result<()> {
+    let Origin::Peer(peer) = *origin else { return Ok(()) };
+    let catalog = || node.group(group.charter.as_ref()?.catalog);
+    if group.has_member(peer) || catalog().is_some_and(|catalog| catalog.has_member(peer)) {
+        return Ok(());
+    }
+    let group_id = group.options.group_id;
+    let message = format!(
+        "{origin} is a member neither of group {group_id} nor of its catalog: use a member, or a \
+         client with a key"
+    );
+    Err(Error::rejected(Code::PermissionDenied, message))
+}
+
+pub(super) fn locate(node: &Arc<NodeHandle>, group_id: GroupId) -> Location {
+    let mut nodes = node.monitor().listed_nodes();
+    nodes.insert(node.identity().node_id, node.advertised_address().to_string());
+    let (recorded, members) = node.handlers().placement(group_id).unzip();
+    // The program may be about to start it.
+    let logged = node.inventory().stopped_lineage(group_id).filter(|it| !it.formation.is_nil());
+    let mut location = Location {
+        nodes,
+        has_catalog: node.handlers().catalog().is_some(),
+        generation: recorded.max(logged.map(|it| it.generation)),
+        members: members.unwrap_or_default(),
+        replica: None,
+        problem: None,
+    };
+    let Some(group) = node.group(group_id) else { return location };
+    if group.is_starting() {
+        // A group that a call waits for starts ahead of the others.
+        let _ = Group::new(node.clone(), group.clone()).read_index().on_complete_quick(drop);
+    }
+    let (generation, fitness) = group.fitness();
+    location.generation = location.generation.max(Some(generation));
+    location.members.extend(group.members().iter().map(|member| member.node_id));
+    if fitness == Fitness::Unfit {
+        let problem =
+            || Some(Error::of_problem(Code::NoLeader, group.health().0.into_iter().next()?));
+        location.problem = group.check_in_service().err().or_else(problem);
+    }
+    let is_removed = location.problem.as_ref().is_some_and(|it| it.code == Code::Removed);
+    Location { replica: (!is_removed).then_some((generation, fitness)), ..location }
+}
+
+/// Begins a call whose role has been checked. If it returns an error, it has dropped the callback.
+pub(super) fn call(
+    node: &Arc<NodeHandle>,
+    origin: &Origin,
+    handle: Arc<GroupHandle>,
+    call: GroupCall,
+    callback: Callback<Bytes>,
+) -> Result<Cancel> {
+    check_rights(node, origin, &handle)?;
+    let (is_private, group) = (handle.is_private, Group::new(node.clone(), handle));
+    let refuse =
+        |code, why: &str| Err(Error::rejected(code, format!("group {} {why}", group.group_id())));
+    match (call, origin.role()) {
+        (GroupCall::Propose(..) | GroupCall::Query(..), _) if is_private => {
+            refuse(Code::Unsupported, "is a store or a catalog, which has calls of its own")
+        }
+        (GroupCall::Propose(data, timeout), _) => {
+            let proposal = group.propose(&data).timeout(timeout).map(|done| Ok(done?.result));
+            // A proposal cannot be withdrawn.
+            proposal.start(callback).map(|()| Box::new(|| ()) as Cancel)
+        }
+        (GroupCall::Query(data, timeout), _) => {
+            let (scheduler, query) = (group.scheduler(), group.query(data, timeout));
+            let task = Pending::with_limits(move |it| scheduler.spawn(it.unless_ended(query)));
+            task.start_with_cancel(callback)
+        }
+        (_, None) => {
+            refuse(Code::PermissionDenied, "takes only proposals and queries of this node")
+        }
+        (GroupCall::Change(steps, timeout), _) => {
+            log_change(origin, group.group_id(), &steps);
+            let change = group.change_membership(steps).timeout(timeout);
+            change.map(|done| done.map(|_| Bytes::new())).start_with_cancel(callback)
+        }
+        (GroupCall::Handler(..), _) if !is_private => refuse(Code::GroupNotFound, "is not a store"),
+        (GroupCall::Handler(name, request), Some(role)) => {
+            call_handler(node, &name, request, role, callback)
+        }
+    }
+}
+
+pub(super) fn call_handler(
+    node: &NodeHandle,
+    name: &str,
+    request: Bytes,
+    role: ClientRole,
+    callback: Callback<Bytes>,
+) -> Result<Cancel> {
+    let removed = |error: Error| Error::rejected(Code::Stopped, error.message);
+    node.handlers().control(name).map_err(removed)?(request, role, callback)
+}
+
+pub(super) fn log_change(asked_by: &Origin, group: GroupId, change: &dyn std::fmt::Debug) {
+    tracing::info!(group, %asked_by, request = shown(change), "raftctl asks for a change");
+}
+
+pub(super) fn shown(command: &dyn std::fmt::Debug) -> String {
+    printable(&format!("{command:?}"), SHOWN_BYTES_MAX)
+}

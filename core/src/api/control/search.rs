@@ -1,0 +1,106 @@
+//! Finds the fittest member of a group, by asking the nodes one after the other. What they know of
+//! its members only shortens the search, so a catalog need not be current.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::connections::{Connection, Connections};
+use super::messages::Location;
+use crate::runtime::Fitness;
+use crate::types::charter::Generation;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, NodeId};
+
+/// A replica, as it was when its node was asked.
+pub(super) struct Member {
+    pub address: String,
+    pub connection: Connection,
+    pub generation: Generation,
+    pub fitness: Fitness,
+    /// Why it is unfit.
+    pub problem: Option<Error>,
+}
+
+#[derive(Clone)]
+pub(super) struct Found {
+    /// The newest one that a node has named.
+    pub generation: Option<Generation>,
+    pub member: Result<Arc<Member>>,
+}
+
+#[derive(Default)]
+struct Search {
+    asked: BTreeSet<String>,
+    nodes: BTreeMap<NodeId, String>,
+    members: BTreeSet<NodeId>,
+    generation: Option<Generation>,
+    best: Option<Member>,
+    has_catalog: bool,
+    has_silent_node: bool,
+    /// What each node without a replica has said.
+    causes: Vec<String>,
+}
+
+/// Begins with `preferred`, and ends at the first member that is ready. `known` is the generation
+/// that the client has last found.
+pub(super) async fn search(
+    connections: &Arc<Connections>,
+    group_id: GroupId,
+    mut preferred: Option<String>,
+    known: Option<Generation>,
+) -> Found {
+    let mut search = Search::default();
+    while let Some(address) = preferred.take().or_else(|| search.next(connections)) {
+        search.asked.insert(address.clone());
+        match connections.locate(&address, group_id).await {
+            Ok((connection, location)) => search.note(address, connection, location),
+            Err(error) => {
+                search.has_silent_node = true;
+                search.causes.push(error.message);
+            }
+        }
+    }
+    let Search { generation, best, has_catalog, has_silent_node, causes, .. } = search;
+    let member = best.map(Arc::new);
+    // A catalog knows of its own groups, which have a generation, wherever they run.
+    let is_absent = generation.is_none() && (!has_silent_node || has_catalog && known != Some(0));
+    let error = || match is_absent {
+        true => Error::rejected(Code::GroupNotFound, format!("no node has group {group_id}")),
+        false => {
+            let message = format!("no node serves group {group_id}: {}", causes.join("; "));
+            Error::rejected(Code::Unreachable, message)
+        }
+    };
+    Found { generation, member: member.ok_or_else(error) }
+}
+
+impl Search {
+    /// Nodes that no answer has named as members are asked only if the others have no replica.
+    fn next(&self, connections: &Connections) -> Option<String> {
+        if self.best.as_ref().is_some_and(|best| best.fitness == Fitness::Ready) {
+            return None;
+        }
+        let others = self.nodes.iter().filter(|(node_id, _)| !self.members.contains(node_id));
+        let others = BTreeSet::from_iter(others.map(|(_, address)| address));
+        let mut left = connections.endpoints.addresses();
+        left.retain(|address| !self.asked.contains(address));
+        let likely = left.iter().find(|address| !others.contains(address));
+        likely.or(left.first().filter(|_| self.best.is_none())).cloned()
+    }
+
+    fn note(&mut self, address: String, connection: Connection, location: Location) {
+        let Location { nodes, has_catalog, generation, members, replica, problem } = location;
+        self.nodes.extend(nodes);
+        self.members.extend(members);
+        self.has_catalog |= has_catalog;
+        self.generation = self.generation.max(generation);
+        // A node that was down while the group was deleted may still run it.
+        self.best.take_if(|best| Some(best.generation) < self.generation);
+        let Some((generation, fitness)) = replica.filter(|it| Some(it.0) == self.generation) else {
+            return self.causes.push(format!("{address}: it has no replica that runs"));
+        };
+        if self.best.as_ref().is_none_or(|best| best.fitness < fitness) {
+            self.best = Some(Member { address, connection, generation, fitness, problem });
+        }
+    }
+}

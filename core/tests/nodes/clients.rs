@@ -1,0 +1,243 @@
+//! Proposals and queries of clients. The catalog's tests have groups that move.
+
+use std::io;
+use std::net::{Shutdown, TcpStream};
+use std::sync::{mpsc, Arc, Mutex};
+use std::time::Duration;
+
+use libraft::machine::{MachineKind, Opened, Request, RequestHandler};
+use libraft::{generate_client_key, Change, Client, ClientRole, Code, GroupOptions, Machine};
+use libraft::{Connector, Node, NodeOptions, Outcome, OwnedSocket, Store};
+
+use crate::support::proxy::Proxy;
+use crate::support::*;
+
+fn serving(folder: &Folder, node_id: u64) -> Node {
+    Node::open(NodeOptions { clients_max: 10, ..node_options(folder, node_id) }).unwrap()
+}
+
+fn members(folder: &Folder, count: u64, behaviour: impl Fn() -> Behaviour) -> Vec<Member> {
+    let nodes = Vec::from_iter((1..=count).map(|node_id| serving(folder, node_id)));
+    let options = group_options(&members_of(&nodes));
+    let members =
+        Vec::from_iter(nodes.into_iter().map(|it| start(it, options.clone(), behaviour())));
+    members.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
+    members
+}
+
+fn key(folder: &Folder, role: ClientRole) -> String {
+    let cluster_key = node_options(folder, 1).cluster_key;
+    generate_client_key(&cluster_key, "tests", "web", role, 60 * TIMEOUT).unwrap()
+}
+
+fn connect(folder: &Folder, address: &str, role: ClientRole) -> Client {
+    Client::connect([address], &key(folder, role)).unwrap()
+}
+
+fn alone(node: &Node, group_id: u64) -> GroupOptions {
+    GroupOptions { group_id, ..group_options(&members_of(std::slice::from_ref(node))) }
+}
+
+#[test]
+fn a_client_that_was_given_one_address_outlasts_that_node_without_having_called_it() {
+    let folder = Folder::with_key();
+    let members = members(&folder, 3, Behaviour::default);
+    let client = connect(&folder, &folder.address(1), ClientRole::Write);
+    propose(&members[0].group, "a").unwrap();
+    members[0].node.close().wait().unwrap();
+    assert_eq!(client.propose(1, "b").timeout(TIMEOUT).wait().unwrap(), "b");
+    assert_eq!(client.query(1, "+").timeout(TIMEOUT).wait().unwrap(), "a+b");
+    client.close().wait().unwrap();
+    assert_eq!(client.query(1, "+").wait().unwrap_err().code, Code::Closed);
+}
+
+#[test]
+fn a_node_that_hangs_leaves_a_proposal_unknown_and_a_query_is_repeated() {
+    let folder = Folder::with_key();
+    let members = members(&folder, 3, Behaviour::default);
+    let proxy = Proxy::holding(&folder.address(9), &folder.address(1), 50_000);
+    let client = connect(&folder, &proxy.address, ClientRole::Write);
+    client.propose(1, "a").timeout(TIMEOUT).wait().unwrap();
+    // Its first part stalls the connection.
+    let once = client.propose(1, vec![0; 500_000]).timeout(TIMEOUT).submit().unwrap();
+    assert_eq!(client.query(1, "+").timeout(TIMEOUT).wait().unwrap(), "a");
+    let error = once.wait().unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::Unreachable, Outcome::Unknown));
+    client.propose(1, "b").timeout(TIMEOUT).wait().unwrap();
+    read(&members[1].group).unwrap();
+    assert_eq!(members[1].probe.texts(), ["a", "b"]);
+}
+
+/// The connections on which a node sends. `None` once they are cut.
+struct Line(Mutex<Option<Vec<TcpStream>>>);
+
+impl Connector for Line {
+    fn connect(&self, _: u64, address: &str) -> io::Result<OwnedSocket> {
+        let stream = TcpStream::connect(address)?;
+        self.0.lock().unwrap().as_mut().ok_or(io::ErrorKind::TimedOut)?.push(stream.try_clone()?);
+        Ok(stream.into())
+    }
+}
+
+#[test]
+fn clients_leave_a_member_that_is_cut_off_from_the_others() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let line = Arc::new(Line(Mutex::new(Some(Vec::new()))));
+    let first =
+        NodeOptions { clients_max: 10, connector: Some(line.clone()), ..node_options(&folder, 1) };
+    let nodes = [Node::open(first).unwrap(), serving(&folder, 2), serving(&folder, 3)];
+    let options = group_options(&members_of(&nodes));
+    let members = nodes.map(|node| start(node, options.clone(), Behaviour::default()));
+    eventually("its readiness", || members[0].node.ready().unwrap().then_some(()));
+    let [reader, writer] =
+        [(); 2].map(|()| connect(&folder, &folder.address(1), ClientRole::Write));
+    reader.propose(1, "a").timeout(TIMEOUT).wait().unwrap();
+    writer.propose(1, "b").timeout(TIMEOUT).wait().unwrap();
+
+    let streams = line.0.lock().unwrap().take().unwrap();
+    streams.iter().for_each(|stream| drop(stream.shutdown(Shutdown::Both)));
+    assert_eq!(reader.query(1, "+").timeout(TIMEOUT).wait().unwrap(), "a+b");
+    eventually("its problem", || (!members[0].node.ready().unwrap()).then_some(()));
+    writer.propose(1, "c").timeout(TIMEOUT).wait().unwrap();
+}
+
+#[test]
+fn without_a_majority_a_proposal_is_rejected_with_the_reason() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let members = members(&folder, 3, Behaviour::default);
+    let client = connect(&folder, &folder.address(1), ClientRole::Write);
+    client.propose(1, "a").timeout(TIMEOUT).wait().unwrap();
+    members[1..].iter().for_each(|member| member.node.close().wait().unwrap());
+    await_problem(&members[0].node, libraft::ProblemKind::NoLeader);
+    let error = eventually("a call that has got an answer in time", || {
+        let error = client.propose(1, "b").timeout(Duration::from_millis(300)).wait().unwrap_err();
+        assert_eq!(error.outcome, Outcome::Rejected, "{error}");
+        Some(error).filter(|error| error.code != Code::Timeout)
+    });
+    assert_eq!(error.code, Code::NoLeader, "{error}");
+}
+
+#[test]
+fn a_query_that_fails_or_is_not_implemented_fails_only_its_call() {
+    let folder = Folder::with_key();
+    let members = members(&folder, 1, Behaviour::default);
+    let (node, client) =
+        (&members[0].node, connect(&folder, &folder.address(1), ClientRole::Write));
+    let without = Behaviour { kind: MachineKind::Concurrent, ..Behaviour::default() };
+    let _other = start(node.clone(), alone(node, 2), without);
+    for (group_id, cause) in [(1, "a bug"), (2, "has no `query`")] {
+        let error = client.query(group_id, "panic").timeout(TIMEOUT).wait().unwrap_err();
+        assert_eq!((error.code, error.outcome), (Code::QueryFailed, Outcome::Rejected));
+        assert!(error.message.contains(cause), "{error}");
+        assert_eq!(client.propose(group_id, "a").timeout(TIMEOUT).wait().unwrap(), "a");
+    }
+    assert_eq!(client.query(1, "").wait().unwrap(), "a");
+}
+
+/// Passes its applies and queries to the test.
+struct Deferred(mpsc::Sender<Request>);
+
+impl RequestHandler for Deferred {
+    fn kind(&self) -> MachineKind {
+        MachineKind::InMemory
+    }
+
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Open(reply) => reply.send(Ok(Opened::default())),
+            request => drop(self.0.send(request)),
+        }
+    }
+}
+
+#[test]
+fn a_query_follows_the_entries_before_it_and_holds_back_those_after_it() {
+    let folder = Folder::new();
+    let (node, (sender, requests)) = (serving(&folder, 1), mpsc::channel());
+    let group = node.start_group(alone(&node, 1), Machine::deferred(Deferred(sender))).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    let (client, next) = (node.client().unwrap(), || requests.recv_timeout(TIMEOUT).unwrap());
+    let apply = |request| match request {
+        Request::Apply(apply) => apply.reply.send(Ok(vec!["done".into()])),
+        other => panic!("{other:?}"),
+    };
+    let first = client.propose(1, "a").timeout(TIMEOUT).submit().unwrap();
+    let applying = next();
+    let query = client.query(1, "?").timeout(TIMEOUT).submit().unwrap();
+    apply(applying);
+    let Request::Query(data, reply) = next() else { panic!("the query is due") };
+    let committed = status(&group).commit_index;
+    let second = group.propose("b").submit().unwrap();
+    eventually("its commit", || (status(&group).commit_index > committed).then_some(()));
+    assert!(requests.try_recv().is_err());
+    reply.send(Ok(data));
+    apply(next());
+    assert_eq!([first.wait().unwrap(), query.wait().unwrap()], ["done", "?"]);
+    second.wait().unwrap();
+}
+
+#[test]
+fn calls_need_their_roles_and_refuse_a_store_and_an_unknown_group() {
+    use ClientRole::{Admin, Read, Write};
+    let folder = Folder::with_key();
+    let members = members(&folder, 1, Behaviour::default);
+    let node = &members[0].node;
+    let _store = Store::start(node, alone(node, 2)).unwrap();
+    for role in [Read, Write, Admin] {
+        let client = connect(&folder, &folder.address(1), role);
+        let change = client.change_membership(1, [Change::remove(7)]).wait().map(drop);
+        for (needed, result) in [
+            (Read, client.query(1, "").wait().map(drop)),
+            (Write, client.propose(1, "a").wait().map(drop)),
+            (Admin, change),
+        ] {
+            let is_refused = result.is_err_and(|error| error.code == Code::PermissionDenied);
+            assert_eq!(is_refused, role < needed, "{role:?}, {needed:?}");
+        }
+    }
+    let admin = key(&folder, Admin);
+    for client in [Client::connect([folder.address(1)], &admin).unwrap(), node.client().unwrap()] {
+        for call in [client.propose(2, "a"), client.query(2, "a")] {
+            assert_eq!(call.timeout(TIMEOUT).wait().unwrap_err().code, Code::Unsupported);
+        }
+        assert_eq!(client.propose(3, "a").wait().unwrap_err().code, Code::GroupNotFound);
+    }
+    assert_eq!(
+        Store::connect([folder.address(1)], &admin, 1).unwrap_err().code,
+        Code::GroupNotFound
+    );
+    assert!(Client::connect([folder.address(1)], "").unwrap_err().message.contains("`client_key`"));
+}
+
+#[test]
+fn a_node_has_no_rights_in_a_group_of_which_it_is_no_member() {
+    let folder = Folder::with_key();
+    let members = members(&folder, 2, Behaviour::default);
+    let own = start(members[0].node.clone(), alone(&members[0].node, 2), Behaviour::default());
+    let client = members[1].node.client().unwrap();
+    for call in [client.propose(2, "a"), client.query(2, "a")] {
+        assert_eq!(call.timeout(TIMEOUT).wait().unwrap_err().code, Code::PermissionDenied);
+    }
+    read(&own.group).unwrap();
+    assert!(own.probe.texts().is_empty());
+}
+
+#[test]
+fn a_new_node_adds_itself_with_the_key_of_an_admin_which_is_read_for_each_connection() {
+    let folder = Folder::with_key();
+    let members = members(&folder, 2, Behaviour::default);
+    let (path, add) = (folder.node(9), || [Change::add_voter(3, folder.address(3))]);
+    std::fs::write(&path, key(&folder, ClientRole::Write)).unwrap();
+    let client = Client::connect([folder.address(1)], path.to_str().unwrap()).unwrap();
+    let new = start(serving(&folder, 3), group_options(&[]), Behaviour::default());
+    assert_eq!(client.change_membership(1, add()).wait().unwrap_err().code, Code::PermissionDenied);
+    std::fs::write(&path, key(&folder, ClientRole::Admin)).unwrap();
+    members[0].node.close().wait().unwrap();
+    let _first = start(serving(&folder, 1), group_options(&[]), Behaviour::default());
+    eventually("a call on a new connection", || client.propose(1, "a").wait().ok());
+    client.change_membership(1, add()).timeout(TIMEOUT).wait().unwrap();
+    read(&new.group).unwrap();
+    assert_eq!(membership::roles(&new.group).len(), 3);
+}
