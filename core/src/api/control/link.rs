@@ -21,6 +21,8 @@ const PART_BYTES: usize = 64 << 10;
 const CALLS_PER_TURN: usize = 16;
 /// With this much unsent, a node reads no further requests, and a client refuses calls.
 const UNSENT_BYTES_MAX: usize = 64 << 20;
+/// About what an unsent message takes besides its bytes, of which the answer to a ping has two.
+const OVERHEAD_BYTES: usize = 128;
 
 pub(super) type Message = (u64, Bytes);
 
@@ -60,7 +62,7 @@ impl Outbox {
         if unsent.is_closed {
             return;
         }
-        unsent.bytes += HEADER_BYTES + message.len();
+        unsent.bytes += OVERHEAD_BYTES + message.len();
         push(&mut unsent.messages, (id, message));
         // Otherwise the link has been woken, or waits for room in its stream.
         if unsent.messages.len() == 1 {
@@ -98,7 +100,7 @@ impl Outbox {
             output.put_slice(&part);
             unsent.bytes -= part.len();
             match self.order {
-                _ if rest.is_empty() => unsent.bytes -= HEADER_BYTES,
+                _ if rest.is_empty() => unsent.bytes -= OVERHEAD_BYTES,
                 Order::Kept => unsent.messages.push_front((id, rest)),
                 Order::Interleaved => unsent.messages.push_back((id, rest)),
             }
