@@ -1,20 +1,22 @@
-//! The targets for what a client's bytes reach. Most feed a real node, with a store and a catalog,
-//! through TLS: once as a reader, and once as a writer. An admin may stop a node, so none takes
-//! part; but its requests are decoded before the role is checked.
+//! The targets for what a client's bytes reach. Most feed a real node through TLS, once as a reader
+//! and once as a writer. It has a store, a catalog and a group of the program. An admin may stop a
+//! node, so none takes part; but its requests are decoded before the role is checked.
 
 use std::io::ErrorKind;
 use std::net::Shutdown;
-use std::sync::{Mutex, OnceLock};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use libraft::catalog::{self, CatalogGroup, GroupFactory, GroupSpec};
-use libraft::control::{Answer, ArchiveCall, GroupCommand, NodeCommand, Request};
-use libraft::machine::{MachineError, MachineResult};
+use libraft::control::{Answer, ArchiveCall, GroupCall, GroupCommand, NodeCommand, Request};
+use libraft::machine::{AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter};
+use libraft::runtime::Fitness;
 use libraft::security::Security;
 use libraft::store::{Command, Compare, KeyRange, LimitChanges, Limits, Operation, Query, Txn};
 use libraft::wire::PROTOCOL_MAX;
 use libraft::{generate_client_key, generate_cluster_key, Catalog, Change, ClientRole, Code};
-use libraft::{GroupOptions, Machine, Node, NodeOptions, Store};
+use libraft::{Bytes, GroupOptions, Machine, Node, NodeOptions, StateMachine, Store};
 
 use super::raw_client::{call, encoded, frame_of, frames, ping, store, RawClient, PART_BYTES};
 
@@ -30,6 +32,29 @@ struct Victim {
     node: Node,
     store: Store,
     _catalog: Catalog,
+    has_applied: Arc<AtomicBool>,
+}
+
+/// Notes that it has applied an entry.
+struct Echo(Arc<AtomicBool>);
+
+impl StateMachine for Echo {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        self.0.store(true, Ordering::Relaxed);
+        Ok(entries.iter().map(|entry| entry.data.clone()).collect())
+    }
+
+    fn query(&self, data: &[u8]) -> MachineResult<Bytes> {
+        Ok(Bytes::copy_from_slice(data))
+    }
+
+    fn save_snapshot(&mut self, _: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(())
+    }
+
+    fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
+    }
 }
 
 struct NoGroups;
@@ -63,9 +88,11 @@ impl Victim {
         let group = |id| GroupOptions::new(id).with_initial_members([(1, address.clone())]);
         let (store, _catalog) =
             (Store::start(&node, group(1))?, Catalog::start(&node, group(2), NoGroups)?);
+        let has_applied = Arc::<AtomicBool>::default();
+        node.start_group(group(3), Echo(has_applied.clone()))?.read_index().wait()?;
         store.put("key", "1").wait()?;
         let client = Mutex::new(RawClient::connect(&address, &security));
-        Ok(Victim { role, address, security, client, node, store, _catalog })
+        Ok(Victim { role, address, security, client, node, store, _catalog, has_applied })
     }
 
     /// The request may wait for ever. The next one cancels it, by using its id.
@@ -88,9 +115,13 @@ impl Victim {
         assert_eq!(status.limits, Limits::default());
         if self.role == ClientRole::Read {
             assert_eq!((status.revision, status.leases, status.idempotency_keys), (2, 0, 0));
+            assert!(!self.has_applied.load(Ordering::Relaxed));
         }
-        let group = self.store.group().expect("it is a member");
-        assert_eq!(group.members().expect("the group runs").len(), 1);
+        for group in [1, 2, 3].map(|id| self.node.group(id).expect("the group runs")) {
+            let status = group.status().expect("the node runs");
+            assert!(status.failure.is_none(), "{status:?}");
+            assert_eq!(group.members().expect("the group runs").len(), 1);
+        }
         assert!(self.node.group(7).is_none());
     }
 }
@@ -134,7 +165,24 @@ pub fn control_request(bytes: &[u8]) {
 
 pub fn control_seeds() -> Vec<Vec<u8>> {
     let (group_id, address) = (1, "127.0.0.1:1".to_string());
+    let steps = vec![Change::add_learner(2, address.clone())];
+    let to_group = |group_id, call| Request::ToGroup {
+        group_id,
+        generation: 0,
+        fitness: Fitness::Unfit,
+        call,
+    };
+    let set_limits = Bytes::from(set_limits());
     let requests = [
+        Request::Locate(group_id),
+        to_group(3, GroupCall::Query("a".into(), Duration::MAX)),
+        to_group(3, GroupCall::Propose("a".into(), Duration::MAX)),
+        to_group(3, GroupCall::Change(steps.clone(), Duration::ZERO)),
+        to_group(group_id, GroupCall::Propose(set_limits, YEAR)),
+        to_group(
+            2,
+            GroupCall::Handler(catalog::HANDLER_NAME.into(), catalog::Request::List.encode()),
+        ),
         Request::FindHandler(catalog::HANDLER_NAME.to_string()),
         Request::ToLeader(group_id, GroupCommand::View),
         Request::ToLeader(group_id, GroupCommand::Skip(1)),
@@ -142,7 +190,7 @@ pub fn control_seeds() -> Vec<Vec<u8>> {
         Request::Groups { after: Some(1) },
         Request::Events { after: u64::MAX, wait: true },
         Request::Drain(Duration::MAX),
-        Request::Change { group_id, steps: vec![Change::add_learner(2, address.clone())] },
+        Request::Change { group_id, steps },
         Request::ToNode { node_id: 2, address, command: NodeCommand::Hosted },
         Request::Archive { group_id: None, call: ArchiveCall::Get("backups/a".to_string()) },
     ];
@@ -178,8 +226,6 @@ pub fn command_seeds() -> Vec<Vec<u8>> {
     let write = Txn::new()
         .then([Operation::put_with_lease("a/1", "", 0), Operation::increment("key", i64::MIN)])
         .otherwise([Operation::Delete(KeyRange::starting_at("k"))]);
-    let mut limits = LimitChanges::default();
-    limits.history_ms = Some(1);
     let commands = [
         Command::Txn { txn: read, applied_index: 0 },
         Command::Txn { txn: write.clone(), applied_index: 0 },
@@ -188,10 +234,17 @@ pub fn command_seeds() -> Vec<Vec<u8>> {
         Command::Renew(vec![1, u64::MAX]),
         Command::Revoke(1),
         Command::Compact(2),
-        Command::SetLimits(limits),
         Command::Form { formation: [1; 16], has_predecessor: true, unix_time_us: 1 },
     ];
-    commands.map(|command| command.encode().expect("it is valid").to_vec()).to_vec()
+    let encoded = commands.map(|command| command.encode().expect("it is valid").to_vec());
+    [&encoded[..], &[set_limits()]].concat()
+}
+
+/// A command that only an admin may give, and whose effect shows.
+fn set_limits() -> Vec<u8> {
+    let mut limits = LimitChanges::default();
+    limits.history_ms = Some(1);
+    Command::SetLimits(limits).encode().expect("it is valid").to_vec()
 }
 
 pub fn catalog_request(bytes: &[u8]) {
