@@ -116,8 +116,8 @@ impl Client {
         change.map(|done| done.map(drop))
     }
 
-    /// Closes the client. Pending calls fail, a proposal with an unknown outcome. It completes after
-    /// their callbacks. Closing a closed client does nothing.
+    /// Closes the client. Pending calls fail, a proposal with an unknown outcome. It completes
+    /// after their callbacks. Closing a closed client does nothing.
     ///
     /// **Errors**: only `Forked`.
     pub fn close(&self) -> Pending<'_, ()> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use libraft::control::{Answer, GroupCommand, Request, Session};
+use libraft::control::{Answer, GroupCommand, NodeCommand, Request, Session};
 use libraft::ids::Uuid;
 use libraft::message::PeerIdentity;
 use libraft::security::Security;
@@ -85,6 +85,12 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
         assert!(refused.message.contains("node 4 is not a member of group 1"), "{refused}");
     }
     assert_eq!(roles(&leading.group), before);
+    let session = Session::over(connect(identity_of(&outsider))).unwrap();
+    let located = session.ask(Request::Locate(1));
+    assert!(matches!(located, Ok(Answer::Location(it)) if it.members.is_empty()));
+    let (address, command) = (String::new(), NodeCommand::Backup(1));
+    let refused = session.ask(Request::ToNode { node_id: to, address, command }).unwrap_err();
+    assert_eq!(refused.code, Code::PermissionDenied);
     assert!(matches!(ask(connect(follower), GroupCommand::View), Ok(Answer::Group(_))));
     // Not even a member may ask for anything else.
     let (session, handler) = (Session::over(connect(follower)).unwrap(), "store-2/1".to_string());

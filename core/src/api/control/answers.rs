@@ -111,7 +111,9 @@ impl Context {
                     }
                 }
             }
-            Request::Locate(group_id) => Ok(Answer::Location(groups::locate(node, group_id))),
+            Request::Locate(group_id) => {
+                Ok(Answer::Location(groups::locate(node, &self.origin, group_id)))
+            }
             _ if self.origin.role().is_none() => {
                 Err(Error::rejected(Code::PermissionDenied, "another node may not ask for this"))
             }

@@ -49,8 +49,8 @@ impl Connections {
         Arc::new(Connections { scheduler, endpoints, dialer, open, dials })
     }
 
-    /// Asks a node where a group is, and learns the other nodes from it. A node that does not answer
-    /// loses its connection, and is tried last from then on.
+    /// Asks a node where a group is, and learns the other nodes from it. A node that does not
+    /// answer loses its connection, and is tried last from then on.
     pub async fn locate(
         self: &Arc<Self>,
         address: &str,

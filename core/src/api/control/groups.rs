@@ -32,7 +32,18 @@ pub(super) fn check_rights(node: &NodeHandle, origin: &Origin, group: &GroupHand
     Err(Error::rejected(Code::PermissionDenied, message))
 }
 
-pub(super) fn locate(node: &Arc<NodeHandle>, group_id: GroupId) -> Location {
+/// A node that is neither in the group nor in the catalog learns nothing of the members.
+pub(super) fn locate(node: &Arc<NodeHandle>, origin: &Origin, group_id: GroupId) -> Location {
+    let location = location(node, group_id);
+    let Origin::Peer(peer) = *origin else { return location };
+    let groups = [Some(group_id), node.handlers().catalog()].into_iter().flatten();
+    match groups.filter_map(|id| node.group(id)).any(|group| group.has_member(peer)) {
+        true => location,
+        false => Location { members: Vec::new(), problem: None, ..location },
+    }
+}
+
+fn location(node: &Arc<NodeHandle>, group_id: GroupId) -> Location {
     let mut nodes = node.monitor().listed_nodes();
     nodes.insert(node.identity().node_id, node.advertised_address().to_string());
     let (recorded, members) = node.handlers().placement(group_id).unzip();

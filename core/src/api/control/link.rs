@@ -164,8 +164,8 @@ impl Link {
         Ok(())
     }
 
-    /// Adds the messages that have arrived, also if the stream has ended after them. Returns whether
-    /// any bytes have arrived.
+    /// Adds the messages that have arrived, also if the stream has ended after them. Returns
+    /// whether any bytes have arrived.
     pub fn receive(&mut self, messages: &mut Vec<Message>) -> io::Result<bool> {
         let mut buffer = [0; PART_BYTES / 2];
         for calls in 0..CALLS_PER_TURN {

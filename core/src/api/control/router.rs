@@ -1,5 +1,5 @@
-//! Sends a client's calls to the members of their groups. It stays with a member for as long as that
-//! is ready, and searches again when it is not.
+//! Sends a client's calls to the members of their groups. It stays with a member for as long as
+//! that is ready, and searches again when it is not.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,7 +33,8 @@ const ANSWER_MARGIN_MAX: Duration = Duration::from_secs(1);
 /// The part of a [`Client`](crate::Client) that makes single attempts. The client of a
 /// [private](crate::Machine::private) state machine, such as the store, is built on it.
 ///
-/// **Threads**: it may be used from any thread. It has one of its own, until it is closed or dropped.
+/// **Threads**: it may be used from any thread. It has one of its own, until it is closed or
+/// dropped.
 pub struct Router(Arc<Shared>);
 
 struct Shared {
