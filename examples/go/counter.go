@@ -157,6 +157,8 @@ func (c *Counter) answer(request *C.libraft_request_info) code {
 				C.libraft_results_set(request.results, C.size_t(i), encode(value), 8, nil)
 			}
 		}
+	case C.LIBRAFT_REQUEST_QUERY:
+		return C.libraft_results_set(request.results, 0, encode(c.value.Load()), 8, nil)
 	case C.LIBRAFT_REQUEST_SAVE_SNAPSHOT:
 		return C.libraft_snapshot_writer_write(request.writer, encode(c.value.Load()), 8, nil)
 	case C.LIBRAFT_REQUEST_RESTORE_SNAPSHOT:

@@ -44,6 +44,16 @@ struct Finished {
   std::size_t count;
 };
 
+/// The completion at `position` of such a call.
+inline Result<Applied> applied(const Finished &finished, std::size_t position) {
+  if (finished.completions != nullptr) {
+    return Completion::from_c(*finished.completions[position]).applied();
+  }
+  const libraft_completion *raw = nullptr;
+  const auto got = checked(libraft_call_get_completion, finished.call, position, &raw);
+  return got ? Result<Applied>(Applied::from_c(*raw)) : got.error();
+}
+
 template <typename T>
 using Reader = Result<T> (*)(const Finished &);
 

@@ -45,7 +45,7 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   /// Fails with Code::empty_proposal, Code::too_large or Code::outcome_lost; with Code::busy or
   /// Code::no_space: see `wait_for_room`.
   Call<Applied> propose(bytes_view data, How<Applied> how = {}) {
-    const auto read = [](const detail::Finished &finished) { return entry_of(finished, 0); };
+    const auto read = [](const detail::Finished &done) { return detail::applied(done, 0); };
     return {how, read, 1, libraft_group_propose, handle(), data.data(), data.size()};
   }
 
@@ -75,7 +75,7 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   /// replica has applied every entry that was committed before the call, with the applied index.
   Call<std::uint64_t> read_index(How<std::uint64_t> how = {}) {
     const auto read = [](const detail::Finished &finished) {
-      const Result<Applied> done = entry_of(finished, 0);
+      const Result<Applied> done = detail::applied(finished, 0);
       return done ? Result<std::uint64_t>(done->index) : done.error();
     };
     return {how, read, 1, libraft_group_read_index, handle()};
@@ -160,20 +160,11 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   Call<void> stop(How<void> how = {}) { return detail::call(how, libraft_group_stop, handle()); }
 
  private:
-  static Result<Applied> entry_of(const detail::Finished &finished, std::size_t position) {
-    if (finished.completions != nullptr) {
-      return Completion::from_c(*finished.completions[position]).applied();
-    }
-    const libraft_completion *raw = nullptr;
-    const auto got = detail::checked(libraft_call_get_completion, finished.call, position, &raw);
-    return got ? Result<Applied>(Applied::from_c(*raw)) : got.error();
-  }
-
   static Result<std::vector<Result<Applied>>> entries_of(const detail::Finished &finished) {
     std::vector<Result<Applied>> results;
     results.reserve(finished.count);
     for (std::size_t position = 0; position < finished.count; ++position) {
-      results.push_back(entry_of(finished, position));
+      results.push_back(detail::applied(finished, position));
     }
     return results;
   }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "client.hpp"
 #include "state_machine.hpp"
 #include "store.hpp"
 
@@ -66,6 +67,10 @@ class Node : public detail::Handle<libraft_node, detail::close_node> {
   Result<std::vector<std::uint64_t>> groups() const {
     return detail::fetched<std::vector<std::uint64_t>>(libraft_node_groups, handle());
   }
+
+  /// A client for the groups of this node, and for all groups of its catalog, wherever they run. It
+  /// needs neither a key nor "clients_max". Each call returns another client.
+  Result<Client> client() { return detail::fetched<Client>(libraft_node_client, handle()); }
 
   /// Deletes this node's log and snapshots of a stopped group on which no other member relies: one
   /// that could not form, one from which this node was removed, or one without other members.

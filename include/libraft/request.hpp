@@ -154,6 +154,28 @@ class ApplyRequest : public Request<ApplyRequest, Code::apply_failed> {
   libraft_results *results_;
 };
 
+/// The query of a client.
+class QueryRequest : public Request<QueryRequest, Code::query_failed> {
+ public:
+  QueryRequest(libraft_request *raw, bytes_view given, libraft_results *results) noexcept
+      : Request(raw), data_(given), results_(results) {}
+
+  /// The bytes that the client has sent. They are borrowed until the request is answered.
+  bytes_view data() const noexcept { return data_; }
+
+  /// Sets the answer, which the client receives. By default it is empty.
+  void set_result(bytes_view result) {
+    (void)checked(libraft_results_set, results_, std::size_t{0}, result.data(), result.size());
+  }
+
+ protected:
+  QueryRequest(const QueryRequest &) = default;
+
+ private:
+  bytes_view data_;
+  libraft_results *results_;
+};
+
 /// A request to open the state machine. It precedes all others.
 class OpenRequest : public Request<OpenRequest, Code::open_failed> {
  public:

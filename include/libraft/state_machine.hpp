@@ -14,7 +14,7 @@ LIBRAFT_NAMESPACE_BEGIN
 ///
 /// Every function of a state machine returns `{}` when it is done, or an Error; in a program with
 /// exceptions it may throw instead. A failure stops the group on this node, since continuing would
-/// make the replicas diverge (a failed save only fails the snapshot). Its text, for an exception
+/// make the replicas diverge (a failed save or query fails only that). Its text, for an exception
 /// with its type and those nested in it, is part of the error that pending calls, wait_ready and
 /// the status report.
 ///
@@ -41,6 +41,12 @@ class AnyStateMachine : public detail::Interface {
   /// sooner or later on every other, since all apply the same entries: return errors that a command
   /// may cause as results.
   virtual Result<void> apply(ApplyRequest &request) = 0;
+
+  /// Answers Client::query. The state includes every entry that was committed before that call. It
+  /// must change nothing, since it runs on one member only. Nothing is applied meanwhile.
+  virtual Result<void> query(QueryRequest &) {
+    return Error(Code::query_failed, "the state machine has no `query`");
+  }
 
   /// Makes everything that was applied durable. Called for on-disk state machines, before the
   /// library deletes log entries that the state machine has applied: when a snapshot is due or
@@ -156,6 +162,11 @@ struct MachineCallbacks {
     return serve(self, ApplyRequest(request, {entries, count}, results), &AnyStateMachine::apply);
   }
 
+  static std::int32_t query(void *self, libraft_request *request, const void *data,
+                            std::size_t length, libraft_results *results) noexcept {
+    return serve(self, QueryRequest(request, {data, length}, results), &AnyStateMachine::query);
+  }
+
   static std::int32_t sync(void *self, libraft_request *request) noexcept {
     return serve(self, SyncRequest(request), &AnyStateMachine::sync);
   }
@@ -195,6 +206,7 @@ struct MachineCallbacks {
     raw.restores_asynchronously = machine->restores_asynchronously();
     raw.open = open;
     raw.apply = apply;
+    raw.query = query;
     raw.sync = raw.kind == LIBRAFT_MACHINE_ON_DISK ? sync : nullptr;
     if (raw.kind != LIBRAFT_MACHINE_IN_MEMORY) {
       raw.prepare_snapshot = prepare;

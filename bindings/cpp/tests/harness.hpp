@@ -103,6 +103,9 @@ struct Memory : libraft::StateMachine {
     }
     return {};
   }
+  Result<void> query(libraft::QueryRequest &request) override {
+    return instead_of_query ? instead_of_query(request) : StateMachine::query(request);
+  }
   Result<void> save_snapshot(libraft::SnapshotWriter &writer) override {
     return instead_of_save ? instead_of_save(writer) : writer.write(state);
   }
@@ -114,6 +117,7 @@ struct Memory : libraft::StateMachine {
 
   std::string state;
   std::function<Result<void>(libraft::ApplyRequest &)> instead_of_apply;
+  std::function<Result<void>(libraft::QueryRequest &)> instead_of_query;
   std::function<Result<void>(libraft::SnapshotWriter &)> instead_of_save;
   std::function<Result<void>(libraft::SnapshotReader &)> instead_of_restore;
 };

@@ -75,6 +75,42 @@ TEST_CASE("a request is answered later at most once, and fails when it is droppe
   }
 }
 
+TEST_CASE("a client with a key proposes and queries, and a failed query stops nothing") {
+  Gate deferred;
+  std::optional<libraft::Later<libraft::QueryRequest>> later;
+  libraft::NodeOptions options = node_options();
+  options.credentials.cluster_key = ok(libraft::generate_cluster_key());
+  options.tuning["clients_max"] = 2;
+  World world(options);
+  const std::string key = ok(libraft::generate_client_key(options.credentials.cluster_key,
+                                                          options.cluster, "c", "write", 600000));
+  libraft::Client client = ok(libraft::Client::connect(ok(world.node.status()).address, key));
+  CHECK(done(client.propose(1, "a", timeout)) == "!a");
+  check_failure(client.query(1, "?", timeout), Code::query_failed, "has no `query`");
+
+  world.machine->instead_of_query = [&](libraft::QueryRequest &request) {
+    if (request.data() == "later") {
+      later.emplace(request.later());
+      deferred.pass();
+    } else {
+      request.set_result(world.machine->state + request.data().string());
+    }
+    return Result<void>();
+  };
+  auto call = client.query(1, "later", timeout);
+  REQUIRE(deferred.wait());
+  ok(later->fail({Code::busy, "not " + later->data().string()}));
+  check_failure(std::move(call), Code::query_failed, "not later");
+  CHECK(done(client.propose(1, "b", timeout)) == "!b");
+  CHECK(done(client.query(1, "?", timeout)) == "ab?");
+  CHECK(done(ok(world.node.client()).query(1, "!", timeout)) == "ab!");
+
+  const auto change = libraft::Change::remove(1);
+  CHECK(code_of(client.change_membership(1, {change}, timeout)) == Code::permission_denied);
+  done(client.close());
+  CHECK(code_of(client.query(1, "?")) == Code::closed);
+}
+
 #if LIBRAFT_EXCEPTIONS
 TEST_CASE("whatever is thrown becomes an error with its type and its text") {
   const auto nested = [] {

@@ -1,0 +1,72 @@
+// Clients: proposals and queries for any group, from any process.
+#ifndef LIBRAFT_CLIENT_HPP
+#define LIBRAFT_CLIENT_HPP
+
+#include <string>
+#include <vector>
+
+#include "call.hpp"
+#include "membership.hpp"
+
+LIBRAFT_NAMESPACE_BEGIN
+
+namespace detail {
+
+inline void close_client(libraft_client *client) {
+  libraft_client_close(client, nullptr, nullptr, nullptr);
+  libraft_client_free(client);
+}
+
+}  // namespace detail
+
+/// Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote.
+/// Destroying it closes it, and waits for its callbacks, except in a callback.
+///
+/// If its member dies, hangs, loses its leader or gives up its replica, a call goes to another. The
+/// client repeats a query, and any call that was rejected, until the timeout: by default 10
+/// seconds. Calls that are in flight together take effect in any order.
+class Client : public detail::Handle<libraft_client, detail::close_client> {
+ public:
+  using Handle::Handle;
+
+  /// Connects to a cluster: see libraft_client_connect. `addresses` are separated by commas, and
+  /// `client_key` is empty if the connections are plain. Blocks until a node has answered.
+  static Result<Client> connect(const std::string &addresses, const std::string &client_key) {
+    return detail::fetched<Client>(libraft_client_connect, addresses.c_str(), client_key.c_str());
+  }
+
+  /// Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`. If
+  /// the member fails after it has got the entry, the outcome is unknown, and it is not sent again.
+  Call<std::string> propose(std::uint64_t group_id, bytes_view data, How<std::string> how = {}) {
+    return {how, answer_of, 1, libraft_client_propose, handle(), group_id, data.data(), data.size()};
+  }
+
+  /// A linearizable read: returns the answer of AnyStateMachine::query on one member. It needs the
+  /// role `read`. Fails with Code::query_failed.
+  Call<std::string> query(std::uint64_t group_id, bytes_view data, How<std::string> how = {}) {
+    return {how, answer_of, 1, libraft_client_query, handle(), group_id, data.data(), data.size()};
+  }
+
+  /// Like Group::change_membership, for any group, also a store or the catalog. It needs the role
+  /// `admin`. So a new node can add itself.
+  Call<void> change_membership(std::uint64_t group_id, const std::vector<Change> &changes,
+                               How<void> how = {}) {
+    const auto raw = detail::to_c(changes);
+    return detail::call(how, libraft_client_change_membership, handle(), group_id, raw.data(),
+                        raw.size());
+  }
+
+  /// Closes the client. Pending calls fail with Code::closed, and a proposal may still take effect.
+  /// By default the call has no timeout. Closing a closed client does nothing.
+  Call<void> close(How<void> how = {}) { return detail::call(how, libraft_client_close, handle()); }
+
+ private:
+  static Result<std::string> answer_of(const detail::Finished &finished) {
+    Result<Applied> done = detail::applied(finished, 0);
+    return done ? Result<std::string>(std::move(done->result)) : done.error();
+  }
+};
+
+LIBRAFT_NAMESPACE_END
+
+#endif
