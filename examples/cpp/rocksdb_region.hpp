@@ -1,11 +1,11 @@
 // The state machine of kv_on_rocksdb.cpp: the keys and values of one region. Copy it, and change
-// what an entry may contain.
+// what an entry and a query may contain.
 #ifndef ROCKSDB_REGION_HPP
 #define ROCKSDB_REGION_HPP
 
 #include <rocksdb/utilities/write_batch_with_index.h>
 
-#include <cstring>
+#include <algorithm>
 #include <libraft/experimental.hpp>
 #include <memory>
 #include <stdexcept>
@@ -18,40 +18,6 @@ namespace kv {
 
 using libraft::experimental::CatalogGroup;
 using libraft::experimental::Replica;
-
-// ---------------------------------------------------------------- entries
-
-// An entry is a list of operations. Each is a Head, the key and the value.
-struct Head {
-  std::int32_t kind;  // the first letter of put, del, expect (the key has this value) or absent
-  std::uint32_t key_bytes, value_bytes;
-};
-struct Operation {
-  std::int32_t kind;
-  Slice key, value;
-};
-
-inline std::string to_bytes(char kind, const std::string &key, const std::string &value) {
-  const Head head{kind, static_cast<std::uint32_t>(key.size()),
-                  static_cast<std::uint32_t>(value.size())};
-  return std::string(reinterpret_cast<const char *>(&head), sizeof head) + key + value;
-}
-
-// An invalid entry throws: it is better to stop than to diverge from the others.
-inline std::vector<Operation> to_operations(std::string_view entry) {
-  std::vector<Operation> operations;
-  while (!entry.empty()) {
-    Head head{};
-    if (entry.size() >= sizeof head) std::memcpy(&head, entry.data(), sizeof head);
-    const std::size_t length = sizeof head + head.key_bytes + head.value_bytes;
-    if (std::strchr("pdea", head.kind) == nullptr || head.key_bytes == 0 || length > entry.size())
-      throw std::runtime_error("an entry is not of this program: who else is here?");
-    const char *const key = entry.data() + sizeof head, *const value = key + head.key_bytes;
-    operations.push_back({head.kind, {key, head.key_bytes}, {value, head.value_bytes}});
-    entry.remove_prefix(length);
-  }
-  return operations;
-}
 
 // ---------------------------------------------------------------- the state machine
 
@@ -77,11 +43,31 @@ class Region : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
     rocksdb::WriteBatchWithIndex batch(rocksdb::BytewiseComparator(), 0, true);
     std::uint64_t applied = 0;
     for (const libraft::Entry entry : request.entries()) {
-      request.set_result(entry.position, add(to_operations(entry.data.text()), batch) ? "1" : "0");
       applied = entry.index;
+      // A client can send anything, and an exception would stop the region on all its nodes.
+      const std::vector<Operation> operations = to_operations(entry.data.text());
+      if (!is_valid(operations))
+        request.set_result(entry.position, "invalid");
+      else if (!add(operations, batch))
+        request.set_result(entry.position, "conflict");
+      else
+        request.set_result(entry.position, "ok " + std::to_string(applied));
     }
     check(batch.Put(range_of(id_, copy_).begin, std::to_string(applied)));
     store_->write(*batch.GetWriteBatch(), false);
+    return {};
+  }
+
+  // Entries wait meanwhile, so a query reads only a little. An exception fails only this query.
+  Result<void> query(libraft::QueryRequest &request) override {
+    const std::vector<Operation> operations = to_operations(request.data().text());
+    const Operation asked = operations.size() == 1 ? operations[0] : Operation{};
+    if (asked.kind == 'g' && is_own(asked.key))
+      request.set_result(get(std::string(asked.key)));
+    else if (asked.kind == 'k')
+      request.set_result(keys(std::string(asked.key)));
+    else
+      request.set_result("invalid");
     return {};
   }
 
@@ -115,6 +101,34 @@ class Region : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
   }
 
  private:
+  // The empty key has the index of the last entry.
+  bool is_own(std::string_view key) const {
+    return !key.empty() && region_of(key, store_->regions()) == id_;
+  }
+
+  bool is_valid(const std::vector<Operation> &operations) const {
+    const auto is_known = [&](const Operation &it) {
+      return (it.kind == 'p' || it.kind == 'd' || it.kind == 'e' || it.kind == 'a') &&
+             is_own(it.key);
+    };
+    return !operations.empty() && std::all_of(operations.begin(), operations.end(), is_known);
+  }
+
+  std::string get(const std::string &key) {
+    const std::optional<std::string> found = store_->view(id_)->get(key);
+    return found ? "value " + std::to_string(found->size()) + "\n" + *found : "none";
+  }
+
+  // The first 1,000 keys from `from` on.
+  std::string keys(const std::string &from) {
+    const std::unique_ptr<View> view = store_->view(id_);
+    std::string lines;
+    std::uint64_t count = 0;
+    for (Scan item = view->scan(from); item.is_valid() && count < 1000; item.next())
+      if (!item.key().empty()) lines.append("\n").append(item.key()), ++count;
+    return "keys " + std::to_string(count) + lines;
+  }
+
   // Adds the operations of an entry to a batch, if all its conditions hold. These also see what
   // earlier entries have put into the batch.
   bool add(const std::vector<Operation> &operations, rocksdb::WriteBatchWithIndex &batch) {
@@ -123,13 +137,13 @@ class Region : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
       if (kind != 'e' && kind != 'a') continue;
       rocksdb::PinnableSlice found;
       const rocksdb::Status status =
-          batch.GetFromBatchAndDB(&store_->db(), {}, prefix + key.ToString(), &found);
+          batch.GetFromBatchAndDB(&store_->db(), {}, prefix + std::string(key), &found);
       if (!status.IsNotFound()) check(status);
       if (status.IsNotFound() ? kind == 'e' : kind == 'a' || found != value) return false;
     }
     for (const auto &[kind, key, value] : operations) {
-      if (kind == 'p') check(batch.Put(prefix + key.ToString(), value));
-      if (kind == 'd') check(batch.Delete(prefix + key.ToString()));
+      if (kind == 'p') check(batch.Put(prefix + std::string(key), value));
+      if (kind == 'd') check(batch.Delete(prefix + std::string(key)));
     }
     return true;
   }

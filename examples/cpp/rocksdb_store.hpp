@@ -15,17 +15,16 @@
 #include <rocksdb/snapshot.h>
 
 #include <chrono>
-#include <condition_variable>
 #include <filesystem>
 #include <libraft.hpp>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <stdexcept>
 #include <string>
 
 #include "rocksdb_logger.hpp"
+#include "rocksdb_requests.hpp"
 #include "rocksdb_snapshot.hpp"
 
 namespace kv {
@@ -53,12 +52,6 @@ inline std::string region_key(std::uint64_t region) { return "r" + big_endian(re
 inline Range range_of(std::uint64_t region, std::uint64_t copy) {
   const std::string prefix = "k" + big_endian(region);
   return {prefix + big_endian(copy), prefix + big_endian(copy + 1)};
-}
-
-// FNV-1a. It decides where a key is stored, so it must be the same on all nodes, and never change.
-inline std::uint64_t fnv(std::string_view bytes, std::uint64_t hash = 0xcbf29ce484222325) {
-  for (const char byte : bytes) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
-  return hash;
 }
 
 inline std::optional<std::string> read(rocksdb::DB &db, const std::string &key,
@@ -114,7 +107,7 @@ class View {
 
 struct StoreOptions {
   fs::path directory, old_directory;
-  std::uint64_t regions = 64;
+  std::uint64_t regions = default_regions;
   std::uint64_t recent_bytes = UINT64_MAX;  // above that, RocksDB moves old data to old_directory
   std::uint64_t blob_bytes = 4096;          // values from this length on go to files of their own
   std::uint64_t memory_bytes = 64 << 20;    // how much is written before it goes to a sorted file
@@ -145,29 +138,13 @@ class Store {
   rocksdb::DB &db() { return *db_; }
   std::uint64_t regions() const { return options_.regions; }
 
-  // From 1 on. Only the part of a key before its first '/' counts, so related keys share a region.
-  std::uint64_t region_of(std::string_view key) const {
-    return 1 + fnv(key.substr(0, key.find('/'))) % options_.regions;
-  }
-
-  // The state of a region, once it has everything up to `index`.
-  std::unique_ptr<View> view(std::uint64_t region, std::uint64_t index = 0) {
-    if (index > 0) {
-      std::unique_lock lock(mutex_);
-      const auto is_there = [&] { return View(db_, region).applied() >= index; };
-      if (!changed_.wait_for(lock, std::chrono::seconds(30), is_there))
-        throw std::invalid_argument("this process has not applied that index");
-    }
-    return std::make_unique<View>(db_, region);
-  }
+  std::unique_ptr<View> view(std::uint64_t region) { return std::make_unique<View>(db_, region); }
 
   // All regions share RocksDB's log, so a durable write also makes all earlier ones durable.
   void write(rocksdb::WriteBatch &batch, bool is_durable) {
     rocksdb::WriteOptions options;
     options.sync = is_durable;
     check(db_->Write(options, &batch));
-    const std::lock_guard lock(mutex_);
-    changed_.notify_all();
   }
 
   // Deletes all copies of a region, durably. RocksDB frees their space when it compacts.
@@ -239,8 +216,6 @@ class Store {
   const StoreOptions options_;
   rocksdb::Env *const env_ = rocksdb::Env::Default();
   std::shared_ptr<rocksdb::DB> db_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
 };
 
 }  // namespace kv

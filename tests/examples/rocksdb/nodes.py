@@ -1,16 +1,17 @@
-"""The processes of the RocksDB example, and a client for them."""
+"""The processes of the RocksDB example: its nodes, its client, and raftctl."""
 
 import os
-import socket
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "rig"))
-from rig import ROOT, TIMEOUT_S, Cluster, Member, Relay  # noqa: E402
+from rig import ROOT, TIMEOUT_S, Cluster, Member, Relay, wait_for  # noqa: E402
 
 WORK = ROOT / "target/rocksdb"
 PROGRAM = WORK / "kv_on_rocksdb"
+CLIENT = WORK / "rocksdb_client"
 WARNINGS = "-Wall -Wextra -pedantic -Werror -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast".split()
 
 
@@ -18,48 +19,77 @@ class Refused(Exception):
     """A request was answered with an error."""
 
 
+def quoted(word: str | bytes) -> bytes:
+    data = word.encode() if isinstance(word, str) else word
+    return b'"' + data.replace(b"\\", b"\\\\").replace(b'"', b'\\"') + b'"'
+
+
+def raftctl(cluster: Cluster, *words: object) -> str:
+    command = [str(word) for word in (WORK / "raftctl", *words)]
+    done = subprocess.run(command, env=cluster.environment, capture_output=True, text=True, timeout=TIMEOUT_S)
+    if done.returncode != 0:
+        raise Refused(done.stderr)
+    return done.stdout
+
+
 class Client:
-    """A connection to a node. Requests may be sent before earlier ones are answered."""
+    """A process of rocksdb_client, with a key that may write. It ends when its input does."""
 
-    def __init__(self, port: int) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=TIMEOUT_S)
-        self.answers = self.socket.makefile("rb")
+    def __init__(self, node: "Node") -> None:
+        """It is given only the address of `node`, which must run."""
+        key = raftctl(node.cluster, "client-key", "--cluster", "kv-on-rocksdb", "--name", "test", "--role", "write")
+        self.process = subprocess.Popen([CLIENT, node.address, str(node.regions)], stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, env={**os.environ, "LIBRAFT_CLIENT_KEY": key.strip()})
 
-    def send(self, line: str, value: bytes = b"") -> None:
-        self.socket.sendall(line.encode() + b"\n" + value)
+    def __enter__(self) -> "Client":
+        return self
 
-    def receive(self) -> list[str]:
-        line = self.answers.readline().decode()
+    def __exit__(self, *_: object) -> None:
+        self.process.communicate(timeout=TIMEOUT_S)
+
+    def ask(self, name: str, *words: str | bytes) -> list[str]:
+        """Returns the first line of the answer."""
+        self.process.stdin.write(b" ".join([name.encode(), *map(quoted, words), b"\n"]))
+        self.process.stdin.flush()
+        line = self.process.stdout.readline().decode()
         if not line:
-            raise ConnectionError("the node has closed the connection")
+            raise ConnectionError("the client has ended")
         if line.startswith("error"):
             raise Refused(line.strip())
         return line.split()
 
-    def ask(self, line: str, value: bytes = b"") -> list[str]:
-        self.send(line, value)
-        return self.receive()
-
-    def put(self, key: str, value: bytes) -> int:
-        """Puts a value, and retries if the leader changed meanwhile. Returns the index."""
-        while True:
+    def insist(self, name: str, *words: str | bytes) -> list[str]:
+        """Like `ask`, for a command that is safe to repeat after an unknown outcome."""
+        def attempt() -> list[str] | None:
             try:
-                return int(self.ask(f"put {len(value)} {key}", value)[1])
+                return self.ask(name, *words)
             except Refused as refusal:
                 if " unknown " not in str(refusal) and " retriable " not in str(refusal):
                     raise
+                return None
 
-    def get(self, key: str, request: str = "get") -> bytes | None:
-        answer = self.ask(f"{request} {key}")
-        return self.answers.read(int(answer[1]) + 1)[:-1] if answer[0] == "value" else None
+        return wait_for(f"an answer to {name}", attempt)
+
+    def put(self, key: str, value: bytes) -> int:
+        """Returns the index of the entry."""
+        return int(self.insist("put", key, value)[1])
+
+    def get(self, key: str) -> bytes | None:
+        answer = self.insist("get", key)
+        return None if answer == ["none"] else self.process.stdout.read(int(answer[1]) + 1)[:-1]
+
+    def keys(self, region: int, first: str) -> list[str]:
+        count = int(self.insist("keys", str(region), first)[1])
+        return [self.process.stdout.readline().decode()[:-1] for _ in range(count)]
 
 
 class Node(Member):
-    """A process of the example, and a connection to it."""
+    """A process of kv_on_rocksdb."""
 
-    def __init__(self, cluster: Cluster, number: int, *options: object) -> None:
+    def __init__(self, cluster: Cluster, number: int, regions: int, *options: object) -> None:
         super().__init__(cluster, number)
-        self.command = [PROGRAM, *self.node_options(), *options]
+        self.cluster, self.regions = cluster, regions
+        self.command = [PROGRAM, *self.node_options(), "--regions", regions, *options]
 
     def put_behind_relay(self, cluster: Cluster) -> Relay:
         """Makes the others reach it through a relay. Call it before the first start."""
@@ -69,12 +99,13 @@ class Node(Member):
         return relay
 
     def serve(self, *options: object) -> None:
-        """Starts the process, and connects to it. The options also apply to later starts."""
+        """Starts the process, and waits until it listens. The options also apply to later starts."""
         self.command += options
         self.start(*self.command)
-        # kv: node 1 at ADDRESS serves clients on port PORT
-        self.port = int(self.read_line().split()[-1])
-        self.client = Client(self.port)
+        self.read_line()
+
+    def raftctl(self, *words: object) -> str:
+        return raftctl(self.cluster, *words, "--directory", self.directory / "raft")
 
     def stopped(self, command: str, *options: str) -> tuple[int, str]:
         """Runs a command for the stopped node. Returns its exit status and its output."""
@@ -82,21 +113,33 @@ class Node(Member):
         done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_S)
         return done.returncode, done.stdout + done.stderr
 
-    def status(self, name: str) -> int:
-        return int(dict(word.split("=", 1) for word in self.client.ask("status")[1:])[name])
+    def report(self, request: signal.Signals = signal.SIGUSR2) -> dict[int, dict[str, int]]:
+        """What its database has of each region. SIGUSR1 leaves out what takes a scan."""
+        os.kill(self.pid, request)
+        lines = (self.read_line().split() for _ in range(self.regions))
+        fields = ({name: int(value) for name, value in (word.split("=") for word in line)} for line in lines)
+        return {of["region"]: of for of in fields}
 
-    def state(self, index: int) -> list[str]:
-        return self.client.ask(f"state {index}")
+    def status(self, name: str) -> int:
+        return self.report(signal.SIGUSR1)[1][name]
+
+    def state(self, index: int) -> tuple[int, int]:
+        """The count and the hash of the keys of region 1, once it has applied `index`."""
+        wait_for(f"node {self.number} applies {index}", lambda: self.status("applied") >= index)
+        region = self.report()[1]
+        return region["keys"], region["hash"]
 
 
 def build(library: Path) -> None:
     (WORK / "lib").mkdir(parents=True, exist_ok=True)
     shared = WORK / "lib/libraft.so.1"
-    shared.unlink(missing_ok=True)
-    shared.symlink_to(library / "libraft.so")
+    for link, name in ((shared, "libraft.so"), (WORK / "raftctl", "raftctl")):
+        link.unlink(missing_ok=True)
+        link.symlink_to(library / name)
     flags = ["-std=c++17", *os.environ.get("CXXFLAGS", "-O1").split(), *WARNINGS, f"-I{ROOT}/include"]
-    libraries = [shared, f"-Wl,-rpath,{WORK}/lib", "-pthread", "-lrocksdb"]
-    subprocess.run(["g++", *flags, ROOT / "examples/cpp/kv_on_rocksdb.cpp", "-o", PROGRAM, *libraries], check=True)
+    for program, libraries in ((PROGRAM, ["-lrocksdb"]), (CLIENT, [])):
+        source = ROOT / f"examples/cpp/{program.name}.cpp"
+        subprocess.run(["g++", *flags, source, "-o", program, shared, f"-Wl,-rpath,{WORK}/lib", "-pthread", *libraries], check=True)
 
 
 def expect_refusal(request, words: str) -> None:

@@ -2,15 +2,19 @@
 
 import contextlib
 import itertools
+import json
 import time
-from collections import Counter
-from collections.abc import Callable, Iterator
+from collections import defaultdict
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from nodes import Client, Node, Refused, expect_refusal, ok
 from rig import Cluster, member_options, wait_for
 
 REGIONS = 64
+CATALOG = 1_000_000
+# The last region does not move, so node 3 is one of its members.
+DELETED = REGIONS
 WRITERS = 8
 # The logs are short, so a region that moves is sent as a snapshot.
 OPTIONS = ["--snapshot-entries", "5", "--retained-entries", "1", "--segment-bytes", 4 << 20]
@@ -20,39 +24,16 @@ def value_of(key: str) -> bytes:
     return key.encode() * 20
 
 
-class Router:
-    """A client of the whole cluster. It tries the nodes in turn, until one has the region."""
+def fnv(data: bytes, digest: int = 0xCBF29CE484222325) -> int:
+    for byte in data:
+        digest = (digest ^ byte) * 0x100000001B3 % 2**64
+    return digest
 
-    def __init__(self, nodes: list[Node], first: int = 0) -> None:
-        self.nodes, self.turn = nodes, first
-        self.clients: dict[int, Client] = {}
 
-    def call(self, request: Callable[[Client], object]) -> object:
-        """The request must be safe to repeat. Raises Refused if its region does not exist."""
-        failures = []
-
-        def attempt() -> list | None:
-            self.turn += 1
-            port = self.nodes[self.turn % len(self.nodes)].port
-            try:
-                self.clients[port] = self.clients.get(port) or Client(port)
-                return [request(self.clients[port])]
-            except OSError as error:
-                self.clients.pop(port, None)
-                failures.append(error)
-            except Refused as refusal:
-                if "does not exist" in str(refusal) or "INVALID_ARGUMENT" in str(refusal):
-                    raise
-                failures.append(refusal)
-            return None
-
-        try:
-            return wait_for("an answer", attempt, pause_s=0.005)[0]
-        except TimeoutError as timeout:
-            raise timeout from failures[-1]
-
-    def ask(self, line: str, value: bytes = b"") -> list[str]:
-        return self.call(lambda client: client.ask(line, value))
+def hash_of(keys: list[str]) -> int:
+    """What a node reports for a region with these keys."""
+    parts = (part for key in sorted(keys) for part in (key.encode(), value_of(key)))
+    return fnv(b"".join(part + len(part).to_bytes(8, "big") for part in parts))
 
 
 class Load:
@@ -75,68 +56,68 @@ class Load:
             writer.result()
 
     def write(self, writer: int) -> None:
-        router = Router(self.nodes, writer)
-        for number in itertools.takewhile(lambda _: self.is_running, itertools.count()):
-            key = f"user-{writer}-{number}"
-            try:
-                router.ask(f"put {len(value_of(key))} {key}", value_of(key))
-                self.acknowledged.append(key)
-            except Refused as refusal:
-                assert "does not exist" in str(refusal), refusal
+        with Client(self.nodes[writer % 3]) as client:
+            for number in itertools.takewhile(lambda _: self.is_running, itertools.count()):
+                key = f"user-{writer}-{number}"
+                try:
+                    client.put(key, value_of(key))
+                    self.acknowledged.append(key)
+                except Refused as refusal:
+                    assert "GROUP_NOT_FOUND" in str(refusal), refusal
+                    assert client.ask("locate", key) == ["region", str(DELETED)], (key, refusal)
 
     def wait_for_more(self, count: int) -> None:
         goal = len(self.acknowledged) + count
         wait_for(f"{count} more writes", lambda: len(self.acknowledged) >= goal)
 
 
-def pairs(answer: list[str]) -> dict[int, str]:
-    return {int(word.split("=")[0]): word.split("=")[1] for word in answer[1:]}
+def create(node: Node, region: int) -> None:
+    node.raftctl("create", region, 1, 2, 3, "--data", REGIONS)
 
 
-def stored(node: Node) -> dict[int, int]:
-    """How many keys of each region the node's database holds."""
-    return {region: int(count) for region, count in pairs(node.client.ask("stored")).items()}
+def placement(node: Node) -> dict[int, set[int]]:
+    return {group["group_id"]: set(group["members"]) for group in json.loads(node.raftctl("groups", "--json"))["groups"]}
 
 
-def status_of(node: Node, region: int, name: str) -> int:
-    node.client.ask(f"use {region}")
-    return node.status(name)
+def stored(node: Node, region: int) -> int:
+    """How many keys of the region the node's database holds."""
+    return node.report()[region]["stored"]
 
 
-def move_a_quarter(router: Router, four: Node, load: Load) -> dict[int, int]:
-    """Moves a quarter of the regions to the new node. Returns the node that each has left."""
+def move_a_quarter(one: Node, four: Node, load: Load) -> None:
     moves = {region: 1 + region % 3 for region in range(1, REGIONS // 4 + 1)}
     begun, before = time.monotonic(), len(load.acknowledged)
     with ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda region: Router(router.nodes, region).ask(f"move {region} {moves[region]} 4"), moves))
+        list(pool.map(lambda region: one.raftctl("move", region, moves[region], 4), moves))
     written = len(load.acknowledged) - before
     print(f"   {len(moves)} replicas moved in {time.monotonic() - begun:.1f} s, during {written} writes", flush=True)
     assert written > 0
-    for region, members in pairs(router.ask("regions")).items():
-        expected = {1, 2, 3, 4} - {moves.get(region, 4)}
-        assert set(map(int, members.split(","))) == expected, (region, members)
-    assert any(status_of(four, region, "restores") for region in moves), "no region was sent as a snapshot"
-    return moves
+    assert placement(one) == {region: {1, 2, 3, 4} - {moves.get(region, 4)} for region in range(1, REGIONS + 1)}
+    assert any(region.get("restores") for region in four.report().values()), "no region was sent as a snapshot"
 
 
-def check_contents(router: Router, nodes: list[Node], keys: dict[str, int]) -> None:
+def check_contents(nodes: list[Node], keys: dict[int, list[str]]) -> None:
     """Each database must hold the acknowledged keys of its node's regions, and no other key."""
-    counts, placement = Counter(keys.values()), pairs(router.ask("regions"))
+    members = placement(nodes[0])
+    states = {region: (len(keys[region]), hash_of(keys[region])) for region in members if keys[region]}
+
+    def has_its_own(node: Node) -> bool:
+        held = {region: (of["stored"], of.get("hash")) for region, of in node.report().items() if of["stored"]}
+        return held == {region: state for region, state in states.items() if node.number in members[region]}
+
     for node in nodes:
-        own = {region: count for region, count in counts.items() if str(node.number) in placement.get(region, "")}
-        wait_for(f"node {node.number} has the keys of its regions, and no others", lambda: stored(node) == own)
-        for key, region in keys.items():
-            assert region not in own or node.client.get(key, "peek") == value_of(key), (node.number, key)
+        wait_for(f"node {node.number} has the keys of its regions, and no others", lambda: has_its_own(node))
 
 
 def test(cluster: Cluster) -> None:
-    one, two, three, four = (Node(cluster, number, *OPTIONS) for number in (1, 2, 3, 4))
+    one, two, three, four = (Node(cluster, number, REGIONS, *OPTIONS) for number in (1, 2, 3, 4))
     nodes = [one, two, three]
     for node in nodes:
         node.serve(*member_options(*nodes))
-    router, load = Router(nodes), Load(nodes)
-    router.ask("create 1 2 3")
-    assert pairs(router.ask("regions")) == dict.fromkeys(range(1, REGIONS + 1), "1,2,3")
+    load = Load(nodes)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda region: create(one, region), range(1, REGIONS + 1)))
+    assert placement(two) == {region: {1, 2, 3} for region in range(1, REGIONS + 1)}
     ok(f"the catalog creates {REGIONS} regions on three nodes")
 
     with load.running():
@@ -145,43 +126,42 @@ def test(cluster: Cluster) -> None:
         ok("each node keeps its regions in one database")
 
         four.serve()
-        assert two.client.ask(f"add 4 {four.address}") == ["ok"]
+        two.raftctl("add", 4, four.address, "--group", CATALOG, "--learner")
         nodes.append(four)
-        moves = move_a_quarter(router, four, load)
+        move_a_quarter(one, four, load)
         ok("a fourth node joins, and regions move to it under load")
 
-        # The last region has not moved, so node 3 is one of its members.
-        deleted = REGIONS
-        assert stored(three)[deleted] > 0
+        assert stored(three, DELETED) > 0
         three.kill()
-        assert four.client.ask(f"drop {deleted}") == ["ok"]
-        assert deleted not in stored(one) and deleted not in stored(two)
+        four.raftctl("delete-group", DELETED, "--yes")
+        assert stored(one, DELETED) == stored(two, DELETED) == 0
         load.wait_for_more(REGIONS)
         three.serve()
-        wait_for("node 3 deletes the keys", lambda: deleted not in stored(three))
-        ok(f"region {deleted} is deleted, and its keys leave all databases, also that of a node that was down")
+        wait_for("node 3 deletes the keys", lambda: stored(three, DELETED) == 0)
+        ok(f"region {DELETED} is deleted, and its keys leave all databases, also that of a node that was down")
 
-    keys = {key: int(one.client.ask(f"locate {key}")[1]) for key in load.acknowledged}
-    gone = next(key for key, region in keys.items() if region == deleted)
-    for node in nodes:
-        node.kill()
-    for node in nodes:
-        node.serve()
-    check_contents(router, nodes, keys)
-    assert sorted(pairs(router.ask("regions"))) == list(range(1, deleted))
-    kept = sum(region != deleted for region in keys.values())
-    ok(f"after a crash of all nodes, each of the {kept} acknowledged writes of the other regions is on its three nodes")
+    with Client(one) as client:
+        keys = defaultdict(list)
+        for key in load.acknowledged:
+            keys[int(client.ask("locate", key)[1])].append(key)
+        gone = keys.pop(DELETED)[0]
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.serve()
+        check_contents(nodes, keys)
+        assert sorted(placement(one)) == list(range(1, DELETED))
+        kept = sum(map(len, keys.values()))
+        ok(f"after a crash of all nodes, each of the {kept} acknowledged writes of the other regions is on its three nodes")
 
-    moved = next(key for key, region in keys.items() if moves.get(region) == 1)
-    assert router.call(lambda client: client.get(moved)) == value_of(moved)
-    expect_refusal(lambda: one.client.get(moved), "is on the nodes 2 3 4")
-    expect_refusal(lambda: one.client.get(gone), "does not exist")
-    for line in ("begin", f"del {moved}"):
-        four.client.ask(line)
-    expect_refusal(lambda: four.client.ask(f"del {gone}"), "must be in one region")
-    ok("a node names the nodes of a region that it lacks, and refuses a batch over two regions")
+        # Region 3 has left node 1, which is the only one that this client was given.
+        moved = keys[3][0]
+        assert client.insist("begin", "del", gone, "del", moved, "commit") == ["invalid"]
+        assert client.get(moved) == value_of(moved) and client.keys(3, "") == sorted(keys[3])
+        expect_refusal(lambda: client.get(gone), "GROUP_NOT_FOUND")
+        ok("a client finds a region that has moved, and a batch over two regions changes nothing")
 
-    router.ask("create 1 2 3")
-    assert router.call(lambda client: client.get(gone)) is None
-    ok("a region that is created again begins empty")
+        create(one, DELETED)
+        assert client.get(gone) is None
+        ok("a region that is created again begins empty")
     assert [node.terminate() for node in nodes] == [0] * len(nodes)
