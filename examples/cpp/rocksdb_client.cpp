@@ -72,7 +72,8 @@ std::string run(libraft::Client &client, std::uint64_t regions, std::string name
 
 int main(int argc, char **argv) try {
   std::ios::sync_with_stdio(false);
-  const std::uint64_t regions = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : kv::default_regions;
+  const std::uint64_t regions =
+      argc > 2 ? std::strtoull(argv[2], nullptr, 10) : kv::default_regions;
   if (argc < 2 || argc > 3 || regions == 0)
     throw std::invalid_argument("usage: rocksdb_client HOST:PORT[,HOST:PORT...] [REGIONS]");
   const char *const key = std::getenv("LIBRAFT_CLIENT_KEY");

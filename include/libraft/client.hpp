@@ -38,13 +38,13 @@ class Client : public detail::Handle<libraft_client, detail::close_client> {
   /// Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`. If
   /// the member fails after it has got the entry, the outcome is unknown, and it is not sent again.
   Call<std::string> propose(std::uint64_t group_id, bytes_view data, How<std::string> how = {}) {
-    return {how, answer_of, 1, libraft_client_propose, handle(), group_id, data.data(), data.size()};
+    return {how, answer, 1, libraft_client_propose, handle(), group_id, data.data(), data.size()};
   }
 
   /// A linearizable read: returns the answer of AnyStateMachine::query on one member. It needs the
   /// role `read`. Fails with Code::query_failed.
   Call<std::string> query(std::uint64_t group_id, bytes_view data, How<std::string> how = {}) {
-    return {how, answer_of, 1, libraft_client_query, handle(), group_id, data.data(), data.size()};
+    return {how, answer, 1, libraft_client_query, handle(), group_id, data.data(), data.size()};
   }
 
   /// Like Group::change_membership, for any group, also a store or the catalog. It needs the role
@@ -61,7 +61,7 @@ class Client : public detail::Handle<libraft_client, detail::close_client> {
   Call<void> close(How<void> how = {}) { return detail::call(how, libraft_client_close, handle()); }
 
  private:
-  static Result<std::string> answer_of(const detail::Finished &finished) {
+  static Result<std::string> answer(const detail::Finished &finished) {
     Result<Applied> done = detail::applied(finished, 0);
     return done ? Result<std::string>(std::move(done->result)) : done.error();
   }

@@ -99,7 +99,7 @@ class Node(Member):
         return relay
 
     def serve(self, *options: object) -> None:
-        """Starts the process, and waits until it listens. The options also apply to later starts."""
+        """Starts the process, and waits until it listens. Later starts keep the options."""
         self.command += options
         self.start(*self.command)
         self.read_line()
