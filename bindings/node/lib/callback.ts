@@ -21,6 +21,7 @@ export function respond<T>(
   request: number,
   callback: () => Awaitable<T>,
   answer: (result: T) => void = () => bridge.answer(request),
+  describe = describeCause,
 ): Promise<void> | void {
   let hasReturned = false;
   try {
@@ -28,9 +29,9 @@ export function respond<T>(
     hasReturned = true;
     if (!isPromise(result)) return answer(result);
     const answered = Promise.resolve(result).then(answer);
-    return answered.catch((error: unknown) => fail(request, error, false));
+    return answered.catch((error: unknown) => fail(request, error, false, describe));
   } catch (error) {
-    fail(request, error, !hasReturned);
+    fail(request, error, !hasReturned, describe);
   }
 }
 
@@ -53,9 +54,9 @@ export function checkMethods(what: string, object: any, names: readonly string[]
   if (missing) throw invalidArgument(`${what} needs a method ${missing}(): got ${kindOf(object)}`);
 }
 
-function fail(request: number, error: unknown, isSynchronous: boolean): void {
+function fail(request: number, error: unknown, isSynchronous: boolean, describe = describeCause) {
   const isFull = FULL.includes((error as NodeJS.ErrnoException | undefined)?.code);
-  bridge.fail(request, describeCause(error), isSynchronous, isFull);
+  bridge.fail(request, describe(error), isSynchronous, isFull);
 }
 
 function isPromise<T>(value: Awaitable<T>): value is PromiseLike<T> {

@@ -57,6 +57,13 @@ export function describeCause(error: unknown): string {
   return text;
 }
 
+/** The same for a client, which must not see the stack or the properties of an error. */
+export function describeBriefly(error: unknown): string {
+  const isError = isNativeError(error) || error instanceof Error;
+  const text = isError ? `${error.name}: ${error.message}` : inspect(error, { depth: -1 });
+  return text.slice(0, CAUSE_CHARACTERS_MAX);
+}
+
 /** The error of a callback that a message quotes, if it is a recent one. */
 export function causeOf(message: string): Error | undefined {
   return causes.find(({ text }) => message.includes(text))?.error;

@@ -4,7 +4,7 @@ import { toArgument } from './argument';
 import { addHost, bridge, wake, type Host } from './bridge';
 import { checkMethods, notify, respond } from './callback';
 import { Columns, Entry } from './columns';
-import { invalidArgument } from './error';
+import { describeBriefly, invalidArgument } from './error';
 import type { OnDiskStateMachine, StateMachine } from './machine';
 import type { Rows } from './native';
 import { flatten } from './results';
@@ -59,6 +59,8 @@ class MachineHost implements Host {
     switch (method) {
       case 'apply':
         return this.#apply(request, new Columns(args as Rows));
+      case 'query':
+        return this.#query(request, args[0]);
       case 'open':
         return respond(
           request,
@@ -95,6 +97,13 @@ class MachineHost implements Host {
       bridge.applied(request, data, offsets);
     };
     return respond(request, () => this.#machine.apply(entries, columns), answer);
+  }
+
+  /** An answer without a value means that there is no such callback. */
+  #query(request: number, data: Buffer): Promise<void> | void {
+    if (typeof this.#machine.query !== 'function') return bridge.answer(request);
+    const answer = (result: unknown): void => bridge.answer(request, toArgument(result ?? ''));
+    return respond(request, () => this.#machine.query?.(data), answer, describeBriefly);
   }
 
   #prepare(request: number): Promise<void> | void {

@@ -4,7 +4,7 @@ import type { Readable, Writable } from 'node:stream';
 import type { Id } from './argument';
 import type { Awaitable } from './callback';
 import type { Entry, EntryBatch } from './columns';
-import type { Results } from './results';
+import type { Result, Results } from './results';
 
 /** The stream to which `saveSnapshot` writes the state. */
 export interface SnapshotWriter extends Writable {
@@ -84,6 +84,15 @@ interface Base {
    * @param batch The same entries in one block of memory: faster to read if there are many.
    */
   apply(entries: Entry[], batch: EntryBatch): Awaitable<Results>;
+
+  /**
+   * Answers `query` of a client. The state includes every entry that was committed before that
+   * call.
+   *
+   * It must change nothing, since it runs on one member only. Entries wait until it ends. An error
+   * fails only this query: the client gets its name and message, but not its stack.
+   */
+  query?(data: Buffer): Awaitable<Result>;
 
   /**
    * Replaces the state with the saved one, which it reads from `readable`. After a crash it may be

@@ -50,6 +50,9 @@ impl RequestHandler for JsMachine {
             (_, Argument::Reader(reader), AnyReply::Done(reply)) => {
                 stream::restore(&self.host, reader, reply);
             }
+            (_, Argument::Data(data), reply) => {
+                self.host.ask("query", vec![Value::Bytes(data)], Waiter::Reply(reply));
+            }
             (kind, _, reply) => {
                 self.host.ask(Language::Node.spell(kind.name()), Vec::new(), Waiter::Reply(reply));
             }

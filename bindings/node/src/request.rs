@@ -68,6 +68,10 @@ impl Request {
             Waiter::Reply(AnyReply::Prepared(reply)) => {
                 reply.send(Ok(Box::new(View { host: self.host, key: value.0 })));
             }
+            Waiter::Reply(AnyReply::Queried(reply)) => reply.send(match value.0 {
+                Value::Nothing => Err(MachineError::no_query()),
+                _ => value.read("result").map_err(machine_error),
+            }),
             Waiter::Reply(AnyReply::Done(reply)) => reply.send(Ok(())),
             Waiter::Stream(stream) => stream.finish(Ok(())),
             Waiter::Storage(sender) => drop(sender.send(Ok(value))),

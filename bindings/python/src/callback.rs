@@ -6,7 +6,6 @@ use libraft::GroupId;
 use libraft_shared::Failures;
 use pyo3::prelude::*;
 
-use crate::error::describe;
 use crate::interpreter::{attach, has_ended, Detached, Process};
 
 /// Sends an answer. That may wake other threads or use a storage, so it runs detached.
@@ -15,17 +14,21 @@ type Answer = Box<dyn FnOnce() + Send>;
 /// Converts the result of a callback to its answer.
 type Conversion = Box<dyn FnOnce(MachineResult<Bound<'_, PyAny>>) -> Answer + Send>;
 
+/// Converts the exception of a callback to the message of its failure.
+pub type Describe = fn(Python<'_>, &PyErr) -> String;
+
 /// Runs `call`, which calls an adapter of `_callbacks.py`, and answers with its converted result.
 /// `group` is the one that stops if the request fails.
 pub fn ask<T: Send + 'static>(
     reply: Reply<T>,
     group: Option<&(Failures, GroupId)>,
+    describe: Describe,
     call: impl FnOnce(Python<'_>) -> PyResult<Bound<'_, PyAny>>,
     convert: impl Fn(Bound<'_, PyAny>) -> PyResult<T> + Send + 'static,
 ) {
     let cancellation = reply.cancellation().clone();
     let conversion: Conversion = Box::new(move |returned| {
-        let result = returned.and_then(|it| in_words(it.py(), convert(it)));
+        let result = returned.and_then(|it| in_words(it.py(), describe, convert(it)));
         Box::new(move || {
             reply.send(result);
             // It may own the state machine, which is destroyed after its last answer.
@@ -35,13 +38,14 @@ pub fn ask<T: Send + 'static>(
     let answer = attach(|py| match call(py) {
         Ok(deferred) if is_deferred(&deferred) => {
             let (conversion, process) = (Mutex::new(Some(conversion)), Process::default());
-            let reply = NativeReply { conversion, process, cancellation, group: group.cloned() };
+            let group = group.cloned();
+            let reply = NativeReply { conversion, describe, process, cancellation, group };
             if let Err(error) = deferred.call_method1("start", (reply,)) {
                 error.write_unraisable(py, Some(&deferred));
             }
             None
         }
-        returned => Some(conversion(in_words(py, returned))),
+        returned => Some(conversion(in_words(py, describe, returned))),
     });
     if let Some(send) = answer {
         send();
@@ -53,7 +57,7 @@ fn is_deferred(returned: &Bound<'_, PyAny>) -> bool {
     class.is_ok_and(|class| returned.is_exact_instance(class))
 }
 
-fn in_words<T>(py: Python<'_>, result: PyResult<T>) -> MachineResult<T> {
+fn in_words<T>(py: Python<'_>, describe: Describe, result: PyResult<T>) -> MachineResult<T> {
     result.map_err(|error| MachineError::new(describe(py, &error)))
 }
 
@@ -61,6 +65,7 @@ fn in_words<T>(py: Python<'_>, result: PyResult<T>) -> MachineResult<T> {
 #[pyclass(frozen, module = "libraft._libraft")]
 pub struct NativeReply {
     conversion: Mutex<Option<Conversion>>,
+    describe: Describe,
     process: Process,
     cancellation: libraft::Cancellation,
     group: Option<(Failures, GroupId)>,
@@ -72,8 +77,8 @@ impl NativeReply {
         self.answer(py, || Ok(value));
     }
 
-    fn fail(&self, py: Python<'_>, message: &str) {
-        self.answer(py, || Err(MachineError::new(message)));
+    fn fail(&self, py: Python<'_>, error: Bound<'_, PyAny>) {
+        self.answer(py, || in_words(py, self.describe, Err(PyErr::from_value(error))));
     }
 
     /// A failure that `close` does not raise, since programs cancel all tasks at their exit.

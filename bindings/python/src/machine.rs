@@ -3,12 +3,16 @@
 use std::sync::{Arc, OnceLock};
 
 use libraft::machine::{AnyReply, Argument, MachineKind, Opened, Reply, Request, RequestHandler};
-use libraft::machine::{RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard};
-use libraft::{Cancellation, GroupId, Machine};
+use libraft::machine::{
+    MachineError, RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
+};
+use libraft::{Bytes, Cancellation, GroupId, Machine};
 use libraft_shared::Failures;
 use pyo3::prelude::*;
+use pyo3::types::PyBytes;
 
-use crate::callback::ask;
+use crate::callback::{ask, Describe};
+use crate::error::describe;
 use crate::interpreter::try_attach;
 use crate::snapshot::{NativeReader, NativeWriter};
 use crate::{entry, value};
@@ -22,14 +26,17 @@ pub fn adopt(adapter: &Bound<'_, PyAny>, group: (Failures, GroupId)) -> PyResult
         (false, false) => MachineKind::InMemory,
     };
     let restores_asynchronously = holds("restores_asynchronously")?;
+    let has_query = holds("has_query")?;
     let program = Program { adapter: adapter.clone().unbind(), group, guard: OnceLock::new() };
-    Ok(Machine::deferred(Handler { program: Arc::new(program), kind, restores_asynchronously }))
+    let program = Arc::new(program);
+    Ok(Machine::deferred(Handler { program, kind, restores_asynchronously, has_query }))
 }
 
 struct Handler {
     program: Arc<Program>,
     kind: MachineKind,
     restores_asynchronously: bool,
+    has_query: bool,
 }
 
 impl RequestHandler for Handler {
@@ -45,6 +52,9 @@ impl RequestHandler for Handler {
         match request {
             Request::Open(reply) if self.kind != MachineKind::OnDisk => {
                 reply.send(Ok(Opened::default()));
+            }
+            Request::Query(_, reply) if !self.has_query => {
+                reply.send(Err(MachineError::no_query()))
             }
             request => self.program.ask(request, None),
         }
@@ -79,6 +89,12 @@ impl Program {
             }
             AnyReply::Prepared(reply) => callback.answer(reply, |program, view| {
                 Ok(Box::new(Prepared { program: program.clone(), view: Some(view.unbind()) }) as _)
+            }),
+            AnyReply::Queried(reply) => callback.answer(reply, |_, answer| {
+                if answer.is_none() {
+                    return Ok(Bytes::new());
+                }
+                Ok(Bytes::copy_from_slice(value::bytes(&answer, "what query returns")?.as_bytes()))
             }),
             AnyReply::Done(reply) => callback.answer(reply, |_, _| Ok(())),
         }
@@ -118,12 +134,15 @@ impl Callback<'_> {
         reply: Reply<T>,
         convert: impl Fn(&Arc<Program>, Bound<'_, PyAny>) -> PyResult<T> + Send + 'static,
     ) {
-        let group = match self.kind {
-            RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot => None,
-            _ => Some(&self.program.group),
+        let (group, describe): (_, Describe) = match self.kind {
+            // A client must not see the stack trace, which quotes the program.
+            RequestKind::Query => (None, |_, error| error.to_string()),
+            RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot => (None, describe),
+            _ => (Some(&self.program.group), describe),
         };
         let (program, cancellation) = (self.program.clone(), reply.cancellation().clone());
-        ask(reply, group, |py| self.call(py, cancellation), move |it| convert(&program, it));
+        let convert = move |it: Bound<'_, PyAny>| convert(&program, it);
+        ask(reply, group, describe, |py| self.call(py, cancellation), convert);
     }
 
     fn call(self, py: Python<'_>, cancellation: Cancellation) -> PyResult<Bound<'_, PyAny>> {
@@ -133,6 +152,7 @@ impl Callback<'_> {
             Argument::Entries(entries) => {
                 adapter.call_method1(pyo3::intern!(py, "apply"), (entry::to_list(py, &entries)?,))
             }
+            Argument::Data(data) => adapter.call_method1(name, (PyBytes::new(py, &data),)),
             Argument::Writer(writer) => {
                 adapter.call_method1(name, (self.view, NativeWriter::new(writer, cancellation)))
             }

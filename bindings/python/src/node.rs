@@ -8,7 +8,7 @@ use libraft_shared::Failures;
 use pyo3::prelude::*;
 
 use crate::callback::ask;
-use crate::error::OrRaise;
+use crate::error::{describe, OrRaise};
 use crate::handle::Handle;
 use crate::machine::adopt;
 use crate::value::{read, to_python};
@@ -62,10 +62,10 @@ impl DeferredFactory for Factory {
             let machine = adopt(&pair.get_item(0)?, (failures.clone(), group_id))?;
             Ok((GroupOptions { group_id, ..read(&pair.get_item(1)?, "options")? }, machine))
         };
-        ask(reply, None, |py| self.call(py, "start", group), convert);
+        ask(reply, None, describe, |py| self.call(py, "start", group), convert);
     }
 
     fn request_delete(&self, group: CatalogGroup, reply: Reply<()>) {
-        ask(reply, None, |py| self.call(py, "delete", group), |_| Ok(()));
+        ask(reply, None, describe, |py| self.call(py, "delete", group), |_| Ok(()));
     }
 }

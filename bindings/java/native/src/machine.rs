@@ -17,8 +17,8 @@ use crate::handles;
 use crate::snapshot::Stream;
 
 // The core numbers the kinds of requests. These two calls follow them.
-const RELEASE: i32 = 7;
-const DESTROY: i32 = 8;
+const RELEASE: i32 = 8;
+const DESTROY: i32 = 9;
 
 static REQUESTS: Requests<Unanswered> = Requests::new();
 
@@ -27,6 +27,7 @@ pub struct JavaMachine {
     kind: MachineKind,
     is_quick: bool,
     restores_asynchronously: bool,
+    has_query: bool,
 }
 
 /// Shared by the state machine and its prepared snapshots. Dropping it calls `destroy`.
@@ -62,6 +63,7 @@ impl JavaMachine {
             },
             is_quick: given.read("is_quick")?,
             restores_asynchronously: given.read("restores_asynchronously")?,
+            has_query: given.read("has_query")?,
         };
         // The options come last, so that the state machine is destroyed even if they are wrong.
         Ok((given.read("options")?, Machine::deferred(machine)))
@@ -87,6 +89,9 @@ impl RequestHandler for JavaMachine {
             Request::Open(reply) if self.kind != MachineKind::OnDisk => {
                 reply.send(Ok(Opened::default()));
             }
+            Request::Query(_, reply) if !self.has_query => {
+                reply.send(Err(MachineError::no_query()))
+            }
             request => self.bridge.ask(request, None),
         }
     }
@@ -103,6 +108,7 @@ impl Bridge {
         let (input, stream) = match argument {
             Argument::None => (Vec::new(), None),
             Argument::Entries(entries) => (flatten(&entries), None),
+            Argument::Data(data) => (data.into(), None),
             Argument::Writer(writer) => (numbers(view.as_slice()), Some(Stream::Writer(writer))),
             Argument::Reader(reader) => {
                 let (info, stream) = (reader.info(), Stream::Reader(Default::default(), reader));
@@ -146,6 +152,7 @@ pub fn answer(number: u64, value: Value) {
             reply.send(read("applied_index", index).map(Opened::new).map_err(MachineError::from));
         }
         (AnyReply::Applied(reply), list) => reply.send(results(list)),
+        (AnyReply::Queried(reply), result) => reply.send(Ok(bytes(result))),
         (AnyReply::Prepared(reply), _) => {
             let bridge = bridge.expect("`ask` keeps it for this kind");
             reply.send(Ok(Box::new(Prepared { bridge, view: number })));
@@ -163,8 +170,15 @@ pub fn stream(number: u64) -> Option<Arc<Mutex<Stream>>> {
 }
 
 fn results(list: Value) -> MachineResult<Vec<Bytes>> {
-    let bytes = |result| if let Value::Bytes(bytes) = result { bytes } else { Bytes::new() };
     Ok(Values::of_list(list)?.rest().into_iter().map(bytes).collect())
+}
+
+/// Null is an empty result.
+fn bytes(result: Value) -> Bytes {
+    match result {
+        Value::Bytes(bytes) => bytes,
+        _ => Bytes::new(),
+    }
 }
 
 fn numbers(numbers: &[u64]) -> Vec<u8> {

@@ -15,7 +15,6 @@ from libraft._libraft import Entry, NativeReader, NativeReply, NativeWriter
 from libraft._values import invalid, wrong_type
 from libraft._wakeup import running_loop
 from libraft.catalog import GroupFactory
-from libraft.errors import describe
 from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, StateMachine
 from libraft.records import CatalogGroup
 from libraft.snapshot import SnapshotReader, SnapshotWriter
@@ -89,7 +88,8 @@ class MachineAdapter(_Adapter):
             )
         self.is_concurrent = isinstance(machine, ConcurrentStateMachine)
         self.is_on_disk = isinstance(machine, OnDiskStateMachine)
-        callbacks = ["apply", "prepare_snapshot", "save_snapshot", "restore_snapshot"]
+        self.has_query = getattr(machine.query, "__func__", None) is not StateMachine.query
+        callbacks = ["apply", "query", "prepare_snapshot", "save_snapshot", "restore_snapshot"]
         if self.is_on_disk:
             callbacks += ["open", "sync"]
         super().__init__(machine, callbacks, node, loop)
@@ -106,6 +106,9 @@ class MachineAdapter(_Adapter):
     def apply(self, entries: list[Entry]) -> object:
         results = self._target.apply(entries)
         return results if results is None or type(results) is list else self._answer(results)
+
+    def query(self, data: bytes) -> object:
+        return self._answer(self._target.query(data))
 
     def sync(self) -> object:
         return self._answer(self._target.sync(), lambda value: check_done("sync", value))
@@ -213,7 +216,7 @@ class Deferred:
         if task.cancelled():
             self._cancel()
         elif (error := task.exception()) is not None:
-            self.reply.fail(describe(error))
+            self.reply.fail(error)
         else:
             self.reply.succeed(task.result())
 

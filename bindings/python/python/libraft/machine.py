@@ -3,8 +3,8 @@
 Derive a class from the kind you need, and pass an instance to `Node.start_group`. Callbacks run on
 the library's threads, one at a time. Callbacks that are coroutines run on the event loop that
 `start_group` was called on. An exception in a callback stops the group on this node, and every call
-then raises it. Only a failed `save_snapshot` does not stop the group. A cancelled task counts as
-a failure too, but `close` does not raise it.
+then raises it. Only a failed `save_snapshot` or `query` does not stop the group. A cancelled task
+counts as a failure too, but `close` does not raise it.
 
 A callback must end only when all of its work has ended. If a coroutine of an on-disk state machine
 fails and stops its group, the group runs on this node again only after a restart of the process.
@@ -46,6 +46,15 @@ class _AnyStateMachine(abc.ABC):
         After a crash it is called again. So is a plain `def` after an error of `reader`: all of its
         work must have ended before it raises.
         """
+
+    def query(self, data: bytes) -> bytes | None | Awaitable[bytes | None]:
+        """Answers `Client.query`, if you override it. The state includes every entry that was
+        committed before that call.
+
+        It must change nothing, since it runs on one member only. Entries wait until it ends. An
+        exception fails only this query: the client gets its type and message, but no stack trace.
+        """
+        raise NotImplementedError
 
     def destroy(self) -> None:
         """Called once, when the library no longer uses this object, even if it never opened.

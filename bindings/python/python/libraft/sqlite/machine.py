@@ -78,7 +78,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         # With a callback on an event loop, a blocking `propose` there would be refused too late.
-        own = ("execute", "is_migration", "configure")
+        own = ("execute", "is_migration", "configure", "query")
         for name in (*own, *OnDiskStateMachine.__abstractmethods__):
             if inspect.iscoroutinefunction(getattr(self, name)):
                 raise encoding.invalid(f"{type(self).__name__}.{name} must not be an `async def`")

@@ -22,8 +22,11 @@ final class MachineBridge extends Callback {
     private static final int PREPARE = 4;
     private static final int SAVE = 5;
     private static final int RESTORE = 6;
-    private static final int RELEASE = 7;
-    private static final int DESTROY = 8;
+    private static final int QUERY = 7;
+    private static final int RELEASE = 8;
+    private static final int DESTROY = 9;
+
+    private static final String NO_STAGE = "the callback returned null, not a stage";
 
     private final StateMachine machine;
     private final Callbacks callbacks;
@@ -49,7 +52,9 @@ final class MachineBridge extends Callback {
                 machine instanceof ConcurrentStateMachine,
                 machine instanceof OnDiskStateMachine,
                 isQuick,
-                bridge.restoresAsynchronously(),
+                bridge.overrides("restoreSnapshotAsync", InputStream.class),
+                bridge.overrides("query", byte[].class)
+                        || bridge.overrides("queryAsync", byte[].class),
                 options);
     }
 
@@ -65,6 +70,7 @@ final class MachineBridge extends Callback {
                 SnapshotReader in = new SnapshotReader(request, SnapshotInfo.read(reader(input)));
                 yield settle(request, machine.restoreSnapshotAsync(in), nothing -> DONE);
             }
+            case QUERY -> query(request, input);
             case RELEASE -> cleanUp(() -> concurrent().releaseSnapshot(views.remove(request)));
             case DESTROY -> cleanUp(machine::destroy);
             default -> throw new AssertionError("there is no request of kind " + kind);
@@ -87,6 +93,23 @@ final class MachineBridge extends Callback {
         }
         byte[][] all = results == null ? new byte[count][] : results;
         return new ValueWriter(null).writeResults(all).finish();
+    }
+
+    private byte[] query(long request, byte[] data) {
+        try {
+            CompletionStage<byte[]> stage = machine.queryAsync(data);
+            Objects.requireNonNull(stage, NO_STAGE);
+            stage = stage.handle((it, error) -> error == null ? encode(it) : failedQuery(error));
+            return settle(request, stage, answer -> answer);
+        } catch (Throwable error) {
+            return failedQuery(error);
+        }
+    }
+
+    /** A client must not see the stack trace, and the node has no failure to remember. */
+    private static byte[] failedQuery(Throwable error) {
+        String message = Callbacks.unwrap(error).toString();
+        return new ValueWriter(null).writeFailure(ErrorCode.QUERY_FAILED, message).finish();
     }
 
     private byte[] prepare(long request) throws Exception {
@@ -131,7 +154,7 @@ final class MachineBridge extends Callback {
     private <T> byte[] settle(
             long request, CompletionStage<T> stage, Encoder<T> encoder, Executor later)
             throws Exception {
-        Objects.requireNonNull(stage, "the callback returned null, not a stage");
+        Objects.requireNonNull(stage, NO_STAGE);
         if (stage instanceof CompletableFuture<T> future
                 && future.getClass() == CompletableFuture.class // a minimal stage cannot be asked
                 && future.isDone()
@@ -159,9 +182,9 @@ final class MachineBridge extends Callback {
         }
     }
 
-    private boolean restoresAsynchronously() {
+    private boolean overrides(String name, Class<?> parameter) {
         try {
-            var method = machine.getClass().getMethod("restoreSnapshotAsync", InputStream.class);
+            var method = machine.getClass().getMethod(name, parameter);
             return method.getDeclaringClass() != StateMachine.class;
         } catch (NoSuchMethodException renamed) {
             return true;

@@ -21,11 +21,11 @@ import java.util.concurrent.CompletionStage;
  * thread of its own, and their {@code saveSnapshotAsync} is never called.
  *
  * <p><b>Exceptions.</b> If a callback throws, or its stage fails, the group stops on this node,
- * because continuing would make the replicas diverge. Only a failed save does not stop the group:
- * it fails that snapshot. Calls and the status then report the failure, and so does
- * {@link Node#close} if no call has. The exception is the cause of the reported error, and its
- * stack trace is in the message. A stage that fails is an asynchronous failure, which bars the id
- * of an on-disk state machine until the process ends: see {@code docs/calls.md}.
+ * because continuing would make the replicas diverge. Calls and the status then report the failure,
+ * and so does {@link Node#close} if no call has. The exception is the cause of the reported error,
+ * and its stack trace is in the message. A stage that fails is an asynchronous failure, which bars
+ * the id of an on-disk state machine until the process ends: see {@code docs/calls.md}. Only a
+ * failed save or query does not stop the group: it fails that snapshot or that query.
  */
 public interface StateMachine {
 
@@ -53,6 +53,32 @@ public interface StateMachine {
      */
     default CompletionStage<byte[][]> applyAsync(Entries entries) throws Exception {
         return CompletableFuture.completedFuture(apply(entries));
+    }
+
+    /**
+     * Answers {@code Client.query}, if you override it. The state includes every entry that was
+     * committed before that call.
+     *
+     * <p>It must change nothing, since it runs on one member only. Entries wait until it returns.
+     *
+     * @param data what the client has sent
+     * @return the answer; null for an empty one
+     * @throws Exception fails only this query: the client gets its class and message, but no stack
+     *     trace
+     */
+    default byte[] query(byte[] data) throws Exception {
+        throw new UnsupportedOperationException("query");
+    }
+
+    /**
+     * Answers a query, now or later. Entries wait until then.
+     *
+     * @param data what the client has sent
+     * @return the answer, as for {@link #query}
+     * @throws Exception fails only this query
+     */
+    default CompletionStage<byte[]> queryAsync(byte[] data) throws Exception {
+        return CompletableFuture.completedFuture(query(data));
     }
 
     /**
