@@ -24,7 +24,14 @@ export interface CallOptions {
 }
 
 /** These begin even if their signal is aborted already, as it may be in a `finally`. */
-const RELEASES = ['Node.close', 'Group.stop', 'Store.close', 'Lease.revoke', 'Lock.unlock'];
+const RELEASES = [
+  'Node.close',
+  'Group.stop',
+  'Client.close',
+  'Store.close',
+  'Lease.revoke',
+  'Lock.unlock',
+];
 
 /** Makes a call that returns at once. */
 export function call<T>(name: string, args: unknown[]): T {

@@ -18,6 +18,7 @@ export type { AnyLease, Bytes, Id, InitialMember, InitialMembers } from './argum
 export type { KeyRange, Relation } from './argument';
 export type { CallOptions } from './call';
 export type { Awaitable } from './callback';
+export { Client } from './client';
 export { Completion, Entry, type EntryBatch } from './columns';
 export { DirectoryStorage } from './directory';
 export { LibraftError } from './error';

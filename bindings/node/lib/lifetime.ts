@@ -1,4 +1,4 @@
-/** How long a node or a store stays open, and keeps the process alive. */
+/** How long a node, a store or a client stays open, and keeps the process alive. */
 
 import { KeepAlive, runtime } from './bridge';
 import { submit, toLimits, type CallOptions } from './call';
@@ -7,7 +7,7 @@ import type { Handle } from './handle';
 /** The garbage collector would close these. Like a server, they stay open without a reference. */
 const opened = new Set<Handle>();
 
-/** Makes a call of the runtime that opens a node or a store. */
+/** Makes a call of the runtime that opens one. */
 export async function open<T extends Handle>(name: string, args: unknown[], options?: CallOptions) {
   const handle = await submit<T>(name, [runtime, ...args], options);
   opened.add(handle);

@@ -11,7 +11,7 @@ use pyo3::types::PyTuple;
 use crate::call::{Call, Success};
 use crate::error::OrRaise;
 use crate::future::{Cancel, Future};
-use crate::handle::node_number;
+use crate::handle::{node_number, Handle};
 use crate::{interpreter, log, value};
 
 /// Makes a call that returns at once.
@@ -51,7 +51,8 @@ pub fn block<'py>(
     timeout: &Bound<'py, PyAny>,
     arguments: &Bound<'py, PyTuple>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    check_may_block(timeout.py(), None)?;
+    let object = arguments.get_item(0)?.cast_into::<Handle>()?;
+    check_may_block(timeout.py(), node_number(&object.get().0))?;
     run(name, timeout, arguments)
 }
 
@@ -76,7 +77,8 @@ pub fn check_may_block(py: Python<'_>, node: Option<u64>) -> PyResult<()> {
     let run_here = imported!(py, "libraft._callbacks", "run_here")?;
     if is_library_thread() || (node.is_some() && run_here.call1((node,))?.is_truthy()?) {
         let message = "this call would wait for the thread that it is called on, which runs \
-                       callbacks: use `await`, `aclose` or an AsyncStore, or another thread";
+                       callbacks: use `await`, `aclose`, an AsyncStore or an AsyncClient, or \
+                       another thread";
         return Err(Error::rejected(Code::WouldDeadlock, message)).or_raise(py);
     }
     Ok(())

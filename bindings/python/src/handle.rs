@@ -1,6 +1,6 @@
 //! The base class of all objects that calls return.
 
-use libraft_shared::calls::{Catalog, Group, Node};
+use libraft_shared::calls::{Catalog, Client, Group, Node};
 use libraft_shared::{FromArgument, Language, Value};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple, PyType};
@@ -52,5 +52,6 @@ impl Handle {
 pub fn node_number(value: &Value) -> Option<u64> {
     let Value::Object(object) = value else { return None };
     let of_catalog = object.get().map(|catalog: &Catalog| catalog.group().node_number());
-    object.get().map(Node::number).or(object.get().map(Group::node_number)).or(of_catalog)
+    let of_group = object.get().map(Group::node_number).or(of_catalog);
+    object.get().map(Node::number).or(of_group).or(object.get().and_then(Client::node_number))
 }

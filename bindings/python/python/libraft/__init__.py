@@ -12,6 +12,7 @@ None means no limit. Every method may be called from any thread.
 from libraft import store as store
 from libraft._libraft import Completion, Entry, Future
 from libraft.calls import (
+    AsyncClient,
     AsyncStore,
     Catalog,
     Change,
@@ -68,6 +69,7 @@ from libraft.storage import DirectoryStorage, Storage
 
 __all__ = [
     "ArgumentTypeError",
+    "AsyncClient",
     "AsyncStore",
     "Backup",
     "BackupList",

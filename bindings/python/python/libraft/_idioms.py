@@ -237,6 +237,57 @@ class AsyncStoreIdioms(_AnyStore):
             await self.close()
 
 
+class _AnyClient(Handle):
+    @classmethod
+    def connect(
+        cls,
+        addresses: Sequence[str],
+        client_key: str | None = None,
+        *,
+        timeout: float | None = None,
+    ) -> Self:
+        """Connects to a cluster, and learns its other nodes. Blocks until one has answered.
+
+        `AsyncClient(client)` and `Client(async_client)` give the same client in the other form.
+        Fails with Code.UNREACHABLE, Code.PERMISSION_DENIED or Code.HANDSHAKE_REFUSED.
+
+        Args:
+            addresses: Those of some nodes, which need the option `clients_max`.
+            client_key: From `raftctl client-key`, or the path of a file that has it. None for
+                nodes whose connections are plain.
+        """
+        return cls(run("Runtime.connect_client", timeout, RUNTIME, addresses, client_key))
+
+
+class ClientIdioms(_AnyClient):
+    def close(self, timeout: float | None = None) -> None:
+        """Closes the client. Pending calls fail, and a proposal may still take effect.
+
+        Does nothing if the client is closed. It also closes when it is garbage-collected.
+        """
+        submit("Client.close", timeout, self).result()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, raised: object, *_: object) -> None:
+        with _closing(raised):
+            self.close()
+
+
+class AsyncClientIdioms(_AnyClient):
+    def close(self, timeout: float | None = None) -> Future[None]:
+        """Like `Client.close`, but returns a Future."""
+        return submit("Client.close", timeout, self)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, raised: object, *_: object) -> None:
+        with _closing(raised):
+            await self.close()
+
+
 class _Cursor(Handle, Generic[_T]):
     """Waiting and taking are separate calls, so a wait that ends early loses no event."""
 

@@ -992,9 +992,57 @@ class Change(Handle):
         return Change(call("Change.set_address", node_id, address, options))
 
 
-class Client(Handle):
+class Client(idioms.ClientIdioms):
     """Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote.
     See `docs/clients.md`.
+
+    A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up
+    its replica, the client finds another. It repeats a query, and any call that was rejected,
+    until the timeout: by default 10 seconds. Calls that are in flight together take effect in
+    any order.
+
+    A call fails with Code.GROUP_NOT_FOUND or Code.PERMISSION_DENIED; with Code.BUSY if the
+    pending calls have 128 MiB. At its timeout it has the error of its last attempt, such as
+    Code.UNREACHABLE or Code.NO_LEADER.
+    """
+
+    def propose(self, group_id: int, data: Data, *, timeout: float | None = DEFAULT) -> bytes:
+        """Proposes an entry to a group, and returns the result of `apply`. It needs the role
+        `write`.
+
+        If the member fails after it has got the entry, the outcome is unknown, and the entry is
+        not sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the
+        proposal of a member does, and with Code.UNSUPPORTED for a store or the catalog.
+        """
+        return block("Client.propose", timeout, self, group_id, data)
+
+    def query(self, group_id: int, data: Data, *, timeout: float | None = DEFAULT) -> bytes:
+        """A linearizable read: returns what the query callback of the group's state machine
+        answers on one member. It needs the role `read`.
+
+        Fails with Code.QUERY_FAILED or Code.TOO_LARGE, and with Code.UNSUPPORTED for a store or
+        the catalog.
+        """
+        return block("Client.query", timeout, self, group_id, data)
+
+    def change_membership(
+        self,
+        group_id: int,
+        changes: Iterable[Change],
+        *,
+        timeout: float | None = DEFAULT,
+    ) -> None:
+        """Changes the membership of any group, also of a store or the catalog, as a member does.
+        It needs the role `admin`. So a new node can add itself.
+        """
+        return block("Client.change_membership", timeout, self, group_id, changes)
+
+
+class AsyncClient(idioms.AsyncClientIdioms):
+    """A `Client` for `asyncio`.
+
+    Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. See
+    `docs/clients.md`.
 
     A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up
     its replica, the client finds another. It repeats a query, and any call that was rejected,

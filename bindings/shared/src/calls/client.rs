@@ -21,7 +21,7 @@ use crate::open::Open;
 pub struct Client {
     inner: libraft::Client,
     _open: Arc<Open>,
-    _node: Option<Arc<Open>>,
+    node: Option<Arc<Open>>,
 }
 
 impl Client {
@@ -31,7 +31,7 @@ impl Client {
     /// sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the proposal
     /// of a member does, and with [`Code::Unsupported`] for a store or the catalog.
     pub fn propose(&self, group_id: GroupId, data: Bytes) -> Pending<'_, Bytes> {
-        self.inner.propose(group_id, data)
+        self.open_during(self.inner.propose(group_id, data))
     }
 
     /// A linearizable read: returns what the query callback of the group's state machine answers on
@@ -40,13 +40,14 @@ impl Client {
     /// Fails with [`Code::QueryFailed`] or [`Code::TooLarge`], and with [`Code::Unsupported`] for a
     /// store or the catalog.
     pub fn query(&self, group_id: GroupId, data: Bytes) -> Pending<'_, Bytes> {
-        self.inner.query(group_id, data)
+        self.open_during(self.inner.query(group_id, data))
     }
 
     /// Changes the membership of any group, also of a store or the catalog, as a member does. It
     /// needs the role `admin`. So a new node can add itself.
     pub fn change_membership(&self, group_id: GroupId, changes: Vec<Change>) -> Pending<'_, ()> {
-        self.inner.change_membership(group_id, changes.into_iter().map(|it| it.0))
+        let changes = changes.into_iter().map(|it| it.0);
+        self.open_during(self.inner.change_membership(group_id, changes))
     }
 
     /// Closes the client. Pending calls fail with [`Code::Closed`], and a proposal may still take
@@ -61,6 +62,20 @@ impl Client {
 impl Client {
     /// The client of a node keeps that `node` open.
     pub(super) fn new(inner: libraft::Client, open: Arc<Open>, node: Option<Arc<Open>>) -> Client {
-        Client { inner, _open: open, _node: node }
+        Client { inner, _open: open, node }
+    }
+
+    /// In `node.client().propose(..)`, only the call refers to the client.
+    fn open_during<T: Send + 'static>(&self, call: Pending<'static, T>) -> Pending<'static, T> {
+        let client = self.clone();
+        call.map(move |result| {
+            drop(client);
+            result
+        })
+    }
+
+    /// The [number](super::Node::number) of its node, if it has one.
+    pub fn node_number(&self) -> Option<u64> {
+        self.node.as_ref().map(|node| node.number())
     }
 }

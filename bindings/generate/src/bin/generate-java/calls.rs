@@ -7,7 +7,7 @@ use crate::syntax::{block, comment, file, list, name, spelled};
 use crate::types;
 
 /// These are written by hand, and inherit their calls from a generated class.
-const EXTENDED: &[&str] = &["Node", "Group", "Store"];
+const EXTENDED: &[&str] = &["Node", "Group", "Client", "Store"];
 
 pub fn functions(calls: &[Call]) -> String {
     let text = "Reads the level of the {@link System.Logger} named {@code io.libraft} again, as \

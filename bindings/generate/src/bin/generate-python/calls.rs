@@ -82,7 +82,7 @@ pub fn definitions(interface: &Interface, idioms: &str) -> Vec<Definition> {
 }
 
 fn has_both_forms(class: &Class) -> bool {
-    class.part == Part::Store && !class.is_encoded
+    (class.part == Part::Store && !class.is_encoded) || class.name == "Client"
 }
 
 fn methods(interface: &Interface, class: &Class, form: Form) -> Vec<String> {

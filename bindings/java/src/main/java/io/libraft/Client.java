@@ -1,117 +1,73 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
-
 package io.libraft;
 
 import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Executor;
 
 /**
- * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote.
- * See {@code docs/clients.md}.
+ * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. Get one
+ * from {@link #connect(List, String)} or {@link Node#client}. See {@code docs/clients.md}.
  *
- * <p>A call goes to a member that is ready. If that one dies, hangs, loses its leader or
- * gives up its replica, the client finds another. It repeats a query, and any call that was
- * rejected, until the timeout: by default 10 seconds. Calls that are in flight together
- * take effect in any order.
+ * <p>If its member fails, it finds another. It repeats a query, and any call that was rejected,
+ * until the timeout: by default 10 seconds. Calls in flight together take effect in any order.
  *
- * <p>A call fails with {@link ErrorCode#GROUP_NOT_FOUND} or {@link
- * ErrorCode#PERMISSION_DENIED}; with {@link ErrorCode#BUSY} if the pending calls have 128
- * MiB. At its timeout it has the error of its last attempt, such as {@link
- * ErrorCode#UNREACHABLE} or {@link ErrorCode#NO_LEADER}.
+ * <p>A client from {@code connect} still works in the program's shutdown hooks.
  */
-public final class Client extends NativeObject {
+public final class Client extends ClientCalls implements AutoCloseable {
     Client(Handle handle) {
         super(handle);
     }
 
-    static Client read(ValueReader in) {
-        return new Client(in.readHandle());
+    /**
+     * Connects to a cluster, and learns its other nodes. This blocks until one has answered.
+     *
+     * @param addresses those of some nodes, which need {@code clientsMax}
+     * @param clientKey from {@code raftctl client-key}, or the path of a file that has it; null for
+     *     nodes whose connections are plain
+     * @return the client
+     * @throws LibraftException {@link ErrorCode#UNREACHABLE}, {@link ErrorCode#PERMISSION_DENIED}
+     *     or {@link ErrorCode#HANDSHAKE_REFUSED}
+     */
+    public static Client connect(List<String> addresses, String clientKey) {
+        return connect(addresses, clientKey, null, Pending.FOREVER);
     }
 
     /**
-     * A view of this object whose calls have another timeout than their default. The objects
-     * that they return do not inherit it.
+     * Like {@link #connect(List, String)}, with an executor or a timeout.
      *
-     * @param timeout of each call; {@link Pending#FOREVER} means no limit
-     * @return the view, which is cheap to make and may be kept
+     * @param addresses those of some nodes
+     * @param clientKey the client's key
+     * @param executor as for {@link Node#open(NodeOptions, Executor, Duration)}; may be null
+     * @param timeout the longest time that connecting may take
+     * @return the client
      */
-    public Client withTimeout(Duration timeout) {
-        return new Client(handle.withTimeout(timeout));
+    public static Client connect(
+            List<String> addresses, String clientKey, Executor executor, Duration timeout) {
+        Handle runtime = OpenNodes.LEFT_OPEN.withTimeout(timeout);
+        String call = "Runtime.connect_client";
+        return Context.open(runtime, executor, call, Client::new, addresses, clientKey);
     }
 
     /**
-     * Proposes an entry to a group, and returns the result of {@code apply}. It needs the role
-     * {@code write}.
-     *
-     * <p>If the member fails after it has got the entry, the outcome is unknown, and the entry
-     * is not sent again. To repeat it safely, give it an id that {@code apply} remembers. Fails
-     * as the proposal of a member does, and with {@link ErrorCode#UNSUPPORTED} for a store or
-     * the catalog.
-     *
-     * @param groupId the group id
-     * @param data text, stored as UTF-8
-     * @return the call, which has begun
+     * Closes the client. Pending calls fail with {@link ErrorCode#CLOSED}, and a proposal may still
+     * take effect. This blocks. Closing a closed client does nothing.
      */
-    public Pending<byte[]> propose(long groupId, String data) {
-        return handle.submit("Client.propose", ValueReader::readBytes, groupId, data);
+    @Override
+    public void close() {
+        handle.context().close(handle, "Client.close");
     }
 
     /**
-     * Proposes an entry to a group, and returns the result of {@code apply}. It needs the role
-     * {@code write}.
+     * Like {@link #close}, without blocking.
      *
-     * <p>If the member fails after it has got the entry, the outcome is unknown, and the entry
-     * is not sent again. To repeat it safely, give it an id that {@code apply} remembers. Fails
-     * as the proposal of a member does, and with {@link ErrorCode#UNSUPPORTED} for a store or
-     * the catalog.
-     *
-     * @param groupId the group id
-     * @param data bytes, which are copied
-     * @return the call, which has begun
+     * @return completes when the client is closed
      */
-    public Pending<byte[]> propose(long groupId, byte[] data) {
-        return handle.submit("Client.propose", ValueReader::readBytes, groupId, data);
+    public Pending<Void> closeAsync() {
+        return handle.context().closeAsync(handle, "Client.close");
     }
 
-    /**
-     * A linearizable read: returns what the query callback of the group's state machine answers
-     * on one member. It needs the role {@code read}.
-     *
-     * <p>Fails with {@link ErrorCode#QUERY_FAILED} or {@link ErrorCode#TOO_LARGE}, and with
-     * {@link ErrorCode#UNSUPPORTED} for a store or the catalog.
-     *
-     * @param groupId the group id
-     * @param data text, stored as UTF-8
-     * @return the call, which has begun
-     */
-    public Pending<byte[]> query(long groupId, String data) {
-        return handle.submit("Client.query", ValueReader::readBytes, groupId, data);
-    }
-
-    /**
-     * A linearizable read: returns what the query callback of the group's state machine answers
-     * on one member. It needs the role {@code read}.
-     *
-     * <p>Fails with {@link ErrorCode#QUERY_FAILED} or {@link ErrorCode#TOO_LARGE}, and with
-     * {@link ErrorCode#UNSUPPORTED} for a store or the catalog.
-     *
-     * @param groupId the group id
-     * @param data bytes, which are copied
-     * @return the call, which has begun
-     */
-    public Pending<byte[]> query(long groupId, byte[] data) {
-        return handle.submit("Client.query", ValueReader::readBytes, groupId, data);
-    }
-
-    /**
-     * Changes the membership of any group, also of a store or the catalog, as a member does. It
-     * needs the role {@code admin}. So a new node can add itself.
-     *
-     * @param groupId the group id
-     * @param changes the changes
-     * @return the call, which has begun
-     */
-    public Pending<Void> changeMembership(long groupId, Change... changes) {
-        return handle.submit(
-                "Client.change_membership", ValueReader::readVoid, groupId, (Object) changes);
+    @Override
+    void discard() {
+        closeAsync();
     }
 }

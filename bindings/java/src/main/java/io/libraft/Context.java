@@ -4,7 +4,7 @@ import java.lang.ref.Cleaner;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 
-/** What the objects of one node share, or those of a store that the program has opened. */
+/** What the objects of one node share, or those of a store or a client without a node. */
 final class Context {
     /** For calls that need no node. */
     static final Context NONE = new Context(null, 0);
@@ -29,7 +29,7 @@ final class Context {
     /** Runs once: when the node is closed, or when the program has forgotten it. */
     private volatile Cleaner.Cleanable ending;
 
-    /** The key of the node or the store whose close ends this context. */
+    /** The key of the node, store or client whose close ends this context. */
     private volatile long opened;
 
     Context(Executor supplied, long logOrigin) {
@@ -43,7 +43,7 @@ final class Context {
         executor = supplied != null ? supplied : Threads.pool("libraft-future", loader);
     }
 
-    /** Opens a node or a store, in a new context. */
+    /** Opens a node, a store or a client, in a new context. */
     static <T extends NativeObject> T open(
             Handle opener,
             Executor executor,

@@ -6,8 +6,8 @@ package io.libraft;
  * So callbacks end before the JVM does, and the next start finds a clean log. The hook is not
  * needed for safety: everything that was acknowledged is durable.
  *
- * <p>A store without a {@link Node} counts as a node, but the hook leaves it open. Hooks run
- * concurrently, and those of the program still need the store to finish requests and to unlock.
+ * <p>A store or a client without a {@link Node} counts as a node, but the hook leaves it open.
+ * Hooks run concurrently, and those of the program still need it to finish requests and to unlock.
  *
  * <p>All of this ends with the last node. A thread or a hook that stayed would keep the class
  * loader in memory, and with it an application that its container has stopped.
@@ -16,7 +16,7 @@ final class OpenNodes {
     /** The runtime that opens nodes. */
     static final Handle CLOSED_AT_EXIT = Native.call("Runtime.create").readHandle();
 
-    /** The runtime that opens stores. */
+    /** The runtime that opens stores and clients. */
     static final Handle LEFT_OPEN = Native.call("Runtime.create").readHandle();
 
     /** How many nodes are open, or are being opened. */

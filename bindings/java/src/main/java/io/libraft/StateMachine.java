@@ -56,7 +56,7 @@ public interface StateMachine {
     }
 
     /**
-     * Answers {@code Client.query}, if you override it. The state includes every entry that was
+     * Answers {@link Client#query}, if you override it. The state includes every entry that was
      * committed before that call.
      *
      * <p>It must change nothing, since it runs on one member only. Entries wait until it returns.

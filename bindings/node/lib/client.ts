@@ -1,0 +1,45 @@
+import type { CallOptions } from './call';
+import { ClientCalls } from './generated/calls';
+import { register } from './handle';
+import { Lifetime, open } from './lifetime';
+
+/**
+ * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. Get one
+ * from {@link Client.connect}, or from `client` of a node.
+ *
+ * If its member fails, it finds another. It repeats a query, and any call that was rejected, until
+ * the timeout: by default 10 seconds. Calls that are in flight together take effect in any order.
+ */
+export class Client extends ClientCalls implements AsyncDisposable {
+  readonly #lifetime = new Lifetime();
+
+  /**
+   * Connects to a cluster, and learns its other nodes. `addresses` are those of some nodes, which
+   * need `clientsMax`. `clientKey` is from `raftctl client-key`, or the path of a file that has it.
+   * Nodes whose connections are plain need none.
+   *
+   * Fails with `UNREACHABLE`, `PERMISSION_DENIED` or `HANDSHAKE_REFUSED`.
+   */
+  static connect(
+    addresses: readonly string[],
+    clientKey?: string,
+    options?: CallOptions,
+  ): Promise<Client> {
+    return open('Runtime.connect_client', [addresses, clientKey], options);
+  }
+
+  /**
+   * Closes the client. Pending calls fail with `CLOSED`, and a proposal may still take effect. By
+   * default the call has no timeout. Closing a closed client does nothing.
+   */
+  close(options?: CallOptions): Promise<void> {
+    return this.#lifetime.close('Client.close', this, options);
+  }
+
+  /** Closes the client at the end of the scope of `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+register(Client);

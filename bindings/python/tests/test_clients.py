@@ -1,0 +1,68 @@
+"""Clients, and the `query` of a state machine."""
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+import libraft
+import pytest
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails
+from libraft import AsyncClient, Change, Client, Code
+
+ONE = (1).to_bytes(8, "little")
+
+
+class Queried(Counter):
+    def query(self, data: bytes) -> Any:
+        if data == b"raise":
+            raise KeyError("no such thing")
+        return {b"count": bytearray(b"%d" % self.count), b"text": "1"}.get(data)
+
+
+class Awaited(Queried):
+    async def query(self, data: bytes) -> Any:
+        await asyncio.sleep(0)
+        return super().query(data)
+
+
+@pytest.mark.parametrize("machine", [Queried, Awaited])
+@pytest.mark.parametrize("is_remote", [True, False])
+def test_a_client_proposes_and_queries(
+    open_node: OpenNode, machine: type[Queried], is_remote: bool
+) -> None:
+    cluster_key = libraft.generate_cluster_key()
+    node = open_node(cluster_key=cluster_key, clients_max=1)
+    key = libraft.generate_client_key(cluster_key, "tests", "web", "write", 600)
+
+    def use(client: Client) -> None:
+        assert client.propose(1, b"a", timeout=TIMEOUT_S) == ONE
+        with fails(Code.QUERY_FAILED, "KeyError: 'no such thing'") as raised:
+            client.query(1, b"raise")
+        assert Path(__file__).name not in str(raised.value)
+        with fails(Code.QUERY_FAILED, "encode the text first"):
+            client.query(1, b"text")
+        with fails(Code.QUERY_FAILED, "has no `query`"):
+            client.query(2, b"count")
+        assert (client.query(1, "count"), client.query(1, b"")) == (b"1", b"")
+        if is_remote:
+            with fails(Code.PERMISSION_DENIED):
+                client.change_membership(1, [Change.remove(1)])
+
+    async def main() -> None:
+        async with node:  # which would raise a failure of a group
+            await node.start_group(1, machine(), initial_members=ALONE).wait_ready(TIMEOUT_S)
+            await node.start_group(2, Counter(), initial_members=ALONE).wait_ready(TIMEOUT_S)
+            addresses = [node.status().address]
+            with Client.connect(addresses, key) if is_remote else node.client() as client:
+                await asyncio.to_thread(use, client)
+                async with AsyncClient(client) as awaited:
+                    assert await awaited.query(1, b"count") == b"1"
+                with fails(Code.CLOSED):
+                    await awaited.query(1, b"count")
+            # Only the call refers to this client.
+            assert await AsyncClient(node.client()).query(1, b"count") == b"1"
+            if machine is Awaited:
+                with fails(Code.WOULD_DEADLOCK):
+                    node.client().query(1, b"count")
+
+    asyncio.run(main())
