@@ -31,7 +31,7 @@ def test_a_client_proposes_and_queries(
     open_node: OpenNode, machine: type[Queried], is_remote: bool
 ) -> None:
     cluster_key = libraft.generate_cluster_key()
-    node = open_node(cluster_key=cluster_key, clients_max=1)
+    node = open_node(cluster_key=cluster_key, clients_max=2)
     key = libraft.generate_client_key(cluster_key, "tests", "web", "write", 600)
 
     def use(client: Client) -> None:
@@ -60,7 +60,8 @@ def test_a_client_proposes_and_queries(
                 with fails(Code.CLOSED):
                     await awaited.query(1, b"count")
             # Only the call refers to this client.
-            assert await AsyncClient(node.client()).query(1, b"count") == b"1"
+            pending = AsyncClient.connect(addresses, key).query(1, b"count")
+            assert await pending == b"1"
             if machine is Awaited:
                 with fails(Code.WOULD_DEADLOCK):
                     node.client().query(1, b"count")
