@@ -141,7 +141,6 @@ impl Group {
         let (sender, answer) = oneshot::channel();
         let query = Query::new(&self.handle, data, sender)?;
         let read = Pending::new(|callback| {
-            self.handle.reserve_continuation();
             let (completion, timeout_ticks) =
                 (Call::Query { callback, query }, self.ticks(Some(timeout)));
             let event = Event::ReadIndex { completion, timeout_ticks };

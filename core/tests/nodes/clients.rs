@@ -103,6 +103,18 @@ fn clients_leave_a_member_that_is_cut_off_from_the_others() {
 }
 
 #[test]
+fn a_replica_that_waits_to_be_added_does_not_hide_the_members() {
+    let folder = Folder::with_key();
+    let members = members(&folder, 2, Behaviour::default);
+    let own = start(members[0].node.clone(), alone(&members[0].node, 2), Behaviour::default());
+    own.group.wait_ready(TIMEOUT).wait().unwrap();
+    let options = GroupOptions { group_id: 2, ..group_options(&[]) };
+    let _waiting = start(members[1].node.clone(), options, Behaviour::default());
+    let client = connect(&folder, &folder.address(2), ClientRole::Write);
+    assert_eq!(client.propose(2, "a").timeout(TIMEOUT).wait().unwrap(), "a");
+}
+
+#[test]
 fn without_a_majority_a_proposal_is_rejected_with_the_reason() {
     let folder = Folder::with_key();
     folder.expect_elections();
@@ -166,6 +178,8 @@ fn a_query_follows_the_entries_before_it_and_holds_back_those_after_it() {
     let first = client.propose(1, "a").timeout(TIMEOUT).submit().unwrap();
     let applying = next();
     let query = client.query(1, "?").timeout(TIMEOUT).submit().unwrap();
+    let pending = || Some(status(&group).pending_proposals).filter(|count| *count > 1);
+    assert_eq!(eventually("the query's read", pending), 2, "a query counts as one call");
     apply(applying);
     let Request::Query(data, reply) = next() else { panic!("the query is due") };
     let committed = status(&group).commit_index;

@@ -75,7 +75,8 @@ pub(super) async fn search(
 }
 
 impl Search {
-    /// Nodes that no answer has named as members are asked only if the others have no replica.
+    /// Nodes that no answer has named as members are asked only if the others have no replica that
+    /// serves. An unfit one may know no members, or those of long ago.
     fn next(&self, connections: &Connections) -> Option<String> {
         if self.best.as_ref().is_some_and(|best| best.fitness == Fitness::Ready) {
             return None;
@@ -85,7 +86,8 @@ impl Search {
         let mut left = connections.endpoints.addresses();
         left.retain(|address| !self.asked.contains(address));
         let likely = left.iter().find(|address| !others.contains(address));
-        likely.or(left.first().filter(|_| self.best.is_none())).cloned()
+        let is_served = self.best.as_ref().is_some_and(|best| best.fitness > Fitness::Unfit);
+        likely.or(left.first().filter(|_| !is_served)).cloned()
     }
 
     fn note(&mut self, address: String, connection: Connection, location: Location) {

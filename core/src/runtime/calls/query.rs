@@ -13,26 +13,38 @@ use crate::types::error::Result;
 pub(crate) struct Query {
     pub(crate) data: Bytes,
     pub(crate) answer: oneshot::Sender<MachineResult<Bytes>>,
-    _room: Room,
+    room: Room,
 }
 
-/// A query counts against the limits of its group for as long as it waits, even without a caller.
-struct Room(Arc<GroupHandle>, usize);
+/// A query counts as one call of its group for as long as it waits, even without a caller: first as
+/// its read, and then here.
+struct Room {
+    group: Arc<GroupHandle>,
+    count: usize,
+    bytes: usize,
+}
 
 impl Query {
-    /// **Errors**: `Busy`.
+    /// Also reserves the room of its read. **Errors**: `Busy`.
     pub(crate) fn new(
         group: &Arc<GroupHandle>,
         data: Bytes,
         answer: oneshot::Sender<MachineResult<Bytes>>,
     ) -> Result<Box<Query>> {
         group.reserve(1, data.len())?;
-        Ok(Box::new(Query { _room: Room(group.clone(), data.len()), data, answer }))
+        let room = Room { group: group.clone(), count: 0, bytes: data.len() };
+        Ok(Box::new(Query { room, data, answer }))
+    }
+
+    /// Takes the place of its read, which has completed.
+    pub(crate) fn follow_read(&mut self) {
+        self.room.group.reserve_continuation();
+        self.room.count = 1;
     }
 }
 
 impl Drop for Room {
     fn drop(&mut self) {
-        self.0.release(1, self.1);
+        self.group.release(self.count, self.bytes);
     }
 }

@@ -344,8 +344,9 @@ impl HostedGroup {
 
     /// Queues a query whose read has completed at `index`. A read may complete while a restore is
     /// under way, which could leave half a state.
-    pub(super) fn query(&self, query: Box<Query>, index: Index) {
+    pub(super) fn query(&self, mut query: Box<Query>, index: Index) {
         if self.replica().is_some_and(|replica| replica.has_state_through(index)) {
+            query.follow_read();
             self.queue.push(Work::Query(query));
         }
     }
