@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::control::{Course, GroupCall, Router};
 use super::pending::Pending;
 use super::scheduler::Scheduler;
+use crate::deliberate::{is_on, Bug};
 use crate::options::GroupOptions;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, ErrorKind, Outcome, Result};
@@ -178,7 +179,7 @@ async fn repeat(
 /// Whether another attempt is safe, and may succeed later or on another member.
 fn may_pass(error: &Error) -> bool {
     use Code::{NewerFormat, NoSpace, PermissionDenied, QueryFailed};
-    error.outcome == Outcome::Rejected
+    (error.outcome == Outcome::Rejected || is_on(Bug::RepeatAProposalThatMayBeApplied))
         && !matches!(error.kind(), ErrorKind::Usage | ErrorKind::Internal)
         && !matches!(error.code, NewerFormat | NoSpace | PermissionDenied | QueryFailed)
 }

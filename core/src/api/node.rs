@@ -28,7 +28,7 @@ use crate::types::status::{Health, MemberRole, NodeStatus};
 /// **Threads**: every method may be called from any thread.
 #[derive(Clone)]
 pub struct Node {
-    inner: Arc<Inner>,
+    pub(super) inner: Arc<Inner>,
 }
 
 impl std::fmt::Debug for Node {
@@ -415,8 +415,8 @@ fn check_named(node_id: NodeId, options: &GroupOptions) -> Result<()> {
 }
 
 /// Begins to close the node when the last clone is dropped.
-struct Inner {
-    handle: Arc<NodeHandle>,
+pub(super) struct Inner {
+    pub handle: Arc<NodeHandle>,
 }
 
 impl Drop for Inner {

@@ -252,6 +252,14 @@ bugs! {
     /// A leader returns a read index without confirming its leadership with a quorum.
     ReadWithoutAQuorum,
 
+    // Clients.
+    /// A client repeats a proposal although its outcome is unknown.
+    RepeatAProposalThatMayBeApplied,
+    /// A query runs although its member has got no read index.
+    QueryWithoutAReadIndex,
+    /// The next request begins although the program has not answered a query yet.
+    ApplyBesideAQuery,
+
     // The store.
     /// A linearizable read of a range returns what the member has applied, without a read index.
     ReadARangeWithoutAReadIndex,

@@ -94,6 +94,13 @@ impl Store {
         Ok(Store::new(client, Some(Arc::new(move |is_closing| remote.reopen(is_closing)))))
     }
 
+    /// For a simulator: like [`Store::connect`], but returns at once.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn of_router(scheduler: Scheduler, router: crate::Router, group_id: GroupId) -> Store {
+        Store::new(Client::of_router(scheduler, Arc::new(router), group_id), None)
+    }
+
     /// Starts a store as a group of the program's own node, beside any other groups. Returns at
     /// once. Other processes can [attach](Store::attach) to it.
     ///

@@ -27,7 +27,8 @@ impl Transport {
         let identity = match (&self.options.security, &connection.session) {
             // The stream checks the certificate again before it passes on any request.
             (Some(security), Some(session)) => security.client(session),
-            _ => (!self.authenticates()).then(ClientIdentity::anonymous),
+            _ if self.authenticates() && !connection.socket.is_of_client() => None,
+            _ => Some(ClientIdentity::anonymous()),
         };
         let identity = identity.ok_or_else(|| {
             refuse(Code::PermissionDenied, "takes no node's certificate for a client's")

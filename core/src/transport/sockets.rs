@@ -83,6 +83,10 @@ pub trait Socket: Send {
     fn authenticated_peer(&self) -> Option<NodeId> {
         None
     }
+    /// Whether the other end is a client instead.
+    fn is_of_client(&self) -> bool {
+        false
+    }
     /// Turns a socket that is not watched into a blocking one, without timeouts of its own.
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>>;
 }

@@ -27,7 +27,12 @@ pub struct Endpoints {
     addresses: Mutex<VecDeque<String>>,
     /// That of the first node that has answered. Without TLS, nothing else tells clusters apart.
     cluster: OnceLock<String>,
+    /// A simulator replaces it.
+    pub(super) connect: Connect,
 }
+
+/// Opens a stream to an address. It may block for about this long.
+pub type Connect = Box<dyn Fn(&str, Duration) -> io::Result<Box<dyn Stream>> + Send + Sync>;
 
 impl Endpoints {
     /// See [`Client::connect`](crate::Client::connect).
@@ -43,7 +48,8 @@ impl Endpoints {
 
     pub(super) fn without_key(given: Vec<String>) -> Endpoints {
         let addresses = Mutex::new(given.iter().cloned().collect());
-        Endpoints { client_key: String::new(), addresses, given, cluster: OnceLock::new() }
+        let (client_key, cluster) = Default::default();
+        Endpoints { client_key, addresses, given, cluster, connect: Box::new(connect_by_name) }
     }
 
     /// Replaces the addresses that were learned before. The given ones always stay.
@@ -71,7 +77,9 @@ impl Endpoints {
     pub(super) fn dial(&self, address: &str, timeout: Duration) -> Result<Box<dyn Stream>> {
         let failed =
             |code, why: &dyn fmt::Display| Error::rejected(code, format!("{address}: {why}"));
-        let (stream, answer) = greet(address, self.security()?, timeout).map_err(|error| {
+        let security = self.security()?;
+        let greeted = (self.connect)(address, timeout).and_then(|it| greet(it, security, timeout));
+        let (stream, answer) = greeted.map_err(|error| {
             match error.get_ref().is_some_and(|it| it.is::<SessionError>() || it.is::<WireError>())
             {
                 true => failed(Code::HandshakeRefused, &error),
@@ -95,15 +103,10 @@ impl Endpoints {
 }
 
 fn greet(
-    address: &str,
+    mut stream: Box<dyn Stream>,
     security: Option<Security>,
     timeout: Duration,
 ) -> io::Result<(Box<dyn Stream>, Greeting)> {
-    let mut connected = Err(io::ErrorKind::AddrNotAvailable.into());
-    for remote in address.to_socket_addrs()? {
-        connected = connected.or_else(|_| connect(remote, timeout));
-    }
-    let mut stream = connected?;
     if let Some(security) = &security {
         stream = Box::new(TlsStream::dialed(stream, security, timeout)?);
     }
@@ -129,6 +132,14 @@ impl fmt::Debug for Endpoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Endpoints").field(&self.addresses()).finish()
     }
+}
+
+fn connect_by_name(address: &str, timeout: Duration) -> io::Result<Box<dyn Stream>> {
+    let mut connected = Err(io::ErrorKind::AddrNotAvailable.into());
+    for remote in address.to_socket_addrs()? {
+        connected = connected.or_else(|_| connect(remote, timeout));
+    }
+    connected
 }
 
 fn connect(remote: SocketAddr, timeout: Duration) -> io::Result<Box<dyn Stream>> {

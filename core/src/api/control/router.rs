@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::caller::{expire, first, with_unknown_outcome};
 use super::connections::{Batches, Connections, Dialer};
-use super::endpoints::Endpoints;
+use super::endpoints::{Connect, Endpoints};
 use super::messages::{other_version, Answer, GroupCall, Request};
 use super::search::{search, Found, Member};
 use crate::api::scheduler::{self, Scheduler, FOREVER};
@@ -72,6 +72,21 @@ impl Router {
         addresses.rotate_left(turn);
         let (endpoints, poller) = (Endpoints::new(addresses, key)?, Arc::<Poller>::default());
         poller.start(&scheduler.0.system)?;
+        Ok(Router::of_client(scheduler, endpoints, poller))
+    }
+
+    /// For a simulator: a client in the process of a node, whose threads and streams it supplies.
+    /// It shares the node's poller, so it must not be closed before the node.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn beside(node: &crate::Node, addresses: Vec<String>, connect: Connect) -> Result<Router> {
+        let mut endpoints = Endpoints::new(addresses, "")?;
+        endpoints.connect = connect;
+        let poller = node.inner.handle.control().poller().clone();
+        Ok(Router::of_client(&node.scheduler()?, endpoints, poller))
+    }
+
+    fn of_client(scheduler: &Scheduler, endpoints: Endpoints, poller: Arc<Poller>) -> Router {
         let router = Router::over(scheduler.clone(), endpoints, Dialer::Client(poller));
         let shared = router.0.clone();
         scheduler::start(Box::pin(async move {
@@ -80,7 +95,7 @@ impl Router {
                 let _ = shared.learn().await;
             }
         }));
-        Ok(router)
+        router
     }
 
     /// It connects as this node, and learns the others from it.

@@ -19,6 +19,7 @@ use super::super::supervisor::LatestJob;
 use super::super::system::System;
 use super::lingering::{self, Owner, StateId};
 use super::threads::MachineThreads;
+use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::{
@@ -409,6 +410,9 @@ impl MachineQueue {
             drop(answer.map(|answer| answer.send(result)));
         });
         self.call(Request::Query(data, reply));
+        if is_on(Bug::ApplyBesideAQuery) {
+            self.answered(None);
+        }
     }
 
     /// Returns a reply that delivers the answer to the event loop, and lets the next request begin.

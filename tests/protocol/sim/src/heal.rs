@@ -14,6 +14,7 @@ use crate::network::FaultRates;
 use crate::node::Node;
 use crate::observation::{Judge, Place, Violation};
 use crate::persistent_faults::FaultSet;
+use crate::settings::Fault;
 use crate::truth::place_of;
 use crate::world::World;
 
@@ -38,11 +39,14 @@ struct Probed {
     underway: u64,
     /// The run of the node in which these calls were made. Calls from an earlier run ended with it.
     run: Option<RunId>,
+    /// The calls go through the node's client.
+    is_routed: bool,
 }
 
 impl Probe {
     pub fn new(swaps: u64) -> Probe {
-        Probe(Arc::new(Mutex::new(Probed { swaps, reads: 1, underway: 0, run: None })))
+        let probed = Probed { swaps, reads: 1, underway: 0, run: None, is_routed: false };
+        Probe(Arc::new(Mutex::new(probed)))
     }
 
     pub fn awaits_swap(&self) -> bool {
@@ -142,13 +146,25 @@ impl World {
         self.nodes.iter().map(|_| self.groups.iter().map(|_| Probe::new(1)).collect()).collect()
     }
 
+    /// Returns the condition that every member has completed a swap and a read, and then every
+    /// client that may reach the group.
+    pub fn all_serve(&self) -> impl Fn(&mut World) -> Option<String> {
+        let (direct, routed) = (self.probes(), self.probes());
+        routed.iter().flatten().for_each(|probe| lock(&probe.0).is_routed = true);
+        let has_clients = self.has(Fault::Client) && self.stores.is_none();
+        move |world| {
+            let missing = world.not_probed(&direct, None);
+            missing.or_else(|| has_clients.then(|| world.not_probed(&routed, None))?)
+        }
+    }
+
     /// Every member must complete a swap and a read. Then the clients stop, and all
     /// states must be equal.
     pub fn wait_until_all_serve(&mut self, judge: &mut dyn Judge) {
-        let probes = self.probes();
+        let not_probed = self.all_serve();
         let not_served = |world: &mut World| {
             let missing = world.not_repaired().or_else(|| world.not_recovered());
-            missing.or_else(|| world.not_probed(&probes, None))
+            missing.or_else(|| not_probed(world))
         };
         self.wait_for(&not_served, judge);
         self.quiet = true;
@@ -254,7 +270,10 @@ impl World {
             {
                 continue;
             }
+            let is_routed = lock(&probes[0][at].0).is_routed;
             let members = match self.member_nodes(group_id) {
+                // A catalog lets each of its nodes use all its groups.
+                Ok(_) if is_routed && self.ledger.is_some() => self.nodes.iter().collect(),
                 Ok(members) => members,
                 Err(what) => return Some(what),
             };
@@ -280,7 +299,8 @@ impl World {
                     continue;
                 }
                 missing.get_or_insert_with(|| {
-                    format!("group {group_id} does not serve at node {}", node.index + 1)
+                    let whom = if is_routed { "the client " } else { "" };
+                    format!("group {group_id} does not serve {whom}at node {}", node.index + 1)
                 });
                 let padding = faults.map(|_| PADDING_BESIDE);
                 for _ in underway..UNDERWAY_MAX.min(left) {
@@ -303,7 +323,8 @@ impl World {
 
     fn probe(&self, node: &Node, group_id: u64, probe: &Probe, padding: Option<usize>) {
         let Some(run) = node.run() else { return };
-        if self.caller.running(run.id, group_id).is_none() {
+        let is_routed = lock(&probe.0).is_routed;
+        if self.caller.running(run.id, group_id).is_none() && !is_routed {
             return;
         }
         let (swaps, asked_in) = (lock(&probe.0).swaps > 0, run.id);
@@ -318,6 +339,7 @@ impl World {
             *left = left.saturating_sub(u64::from(result.is_ok()));
         });
         let taken = match (swaps, padding) {
+            _ if is_routed => self.caller.route(node, self.target(group_id), !swaps, Some(done)),
             (false, _) => self.caller.read(run, group_id, None, Some(done)),
             (true, None) => self.caller.swap(run, group_id, None, Some(done)),
             (true, Some(padding)) => {

@@ -87,6 +87,16 @@ pub struct RegisterMachine {
     pub caller: Caller,
     /// In a store world: the store, which gets the same entries and is part of each snapshot.
     pub hosted: Option<HostedStore>,
+    pub activity: Arc<Mutex<Activity>>,
+}
+
+/// What a query must not meet.
+#[derive(Default)]
+pub struct Activity {
+    /// The request that has not been answered yet.
+    unanswered: Option<&'static str>,
+    /// A restore has begun, and none has succeeded since.
+    is_half_restored: bool,
 }
 
 impl RegisterMachine {
@@ -111,9 +121,28 @@ impl RegisterMachine {
     fn answer<T: Send + 'static>(&self, reply: Reply<T>, result: MachineResult<T>) {
         // The work is done; only the answer is late.
         let result = result.map_err(MachineError::synchronous);
+        let activity = self.activity.clone();
+        let send = move || {
+            lock(&activity).unanswered = None;
+            reply.send(result);
+        };
         match self.behaviour.answers_after(&self.run) {
-            Some(delay) => self.run.later(delay, move || reply.send(result)),
-            None => reply.send(result),
+            Some(delay) => self.run.later(delay, send),
+            None => send(),
+        }
+    }
+
+    /// A query overlaps no request that changes the state, and never sees half a state.
+    fn begin(&self, name: &'static str) {
+        let mut activity = lock(&self.activity);
+        let what = match (name, activity.unanswered.replace(name)) {
+            ("query", Some(other)) | (other, Some("query")) => format!("overlaps `{other}`"),
+            ("query", _) if activity.is_half_restored => "follows a failed restore".to_string(),
+            _ => return activity.is_half_restored |= name == "restore",
+        };
+        if !self.run.is_over() {
+            let what = format!("a query of group {} at {} {what}", self.group_id, self.run.place);
+            self.run.hub.break_rule(Violation { rule: "query", what });
         }
     }
 
@@ -190,7 +219,7 @@ impl RequestHandler for RegisterMachine {
             Request::Open(reply) => self.open(reply),
             Request::Apply(request) => self.apply(request),
             Request::Sync(reply) => self.sync(reply),
-            Request::Query(_, reply) => reply.send(Err(MachineError::no_query())),
+            Request::Query(data, reply) => self.query(&data, reply),
             Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
             Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
             Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),
@@ -217,7 +246,24 @@ impl RegisterMachine {
         self.answer(reply, Ok(Opened { applied_index }));
     }
 
+    /// The data is that of a swap, whose register it reads.
+    fn query(&mut self, data: &[u8], reply: Reply<Bytes>) {
+        self.begin("query");
+        self.maybe_block();
+        if let Some(failure) = self.failure() {
+            return self.answer(reply, Err(failure));
+        }
+        let Payload { call, key, .. } = Payload::decode(data).expect("a query is passed unchanged");
+        let (place, group_id, registers) = (self.run.place, self.group_id, self.registers());
+        let (applied, value) = (registers.swapped, registers.read(key));
+        self.run.observe(move |see| {
+            see(&Observation::Queried { call, place, group_id, applied, value });
+        });
+        self.answer(reply, Ok(Bytes::copy_from_slice(&value.to_le_bytes())));
+    }
+
     fn apply(&mut self, request: Apply) {
+        self.begin("apply");
         if !self.shape.quick {
             self.maybe_block();
         }
@@ -290,6 +336,7 @@ impl RegisterMachine {
     }
 
     fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+        self.begin("restore");
         self.maybe_block();
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
@@ -313,6 +360,7 @@ impl RegisterMachine {
         });
         let hosted = self.hosted.as_mut().zip(of_hosted);
         let restored = hosted.map_or(Ok(()), |(hosted, saved)| hosted.restore(saved));
+        lock(&self.activity).is_half_restored = restored.is_err();
         self.answer(reply, restored);
     }
 

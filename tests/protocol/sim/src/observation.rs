@@ -90,6 +90,8 @@ pub enum Operation {
 pub enum Answer {
     /// The value that a swap replaced, or that a read saw.
     Value(u64, Completion),
+    /// The same from a client that has chosen the member, and names no index.
+    Routed(u64),
     /// The result of [`Operation::Other`].
     Done(Completion),
     Failed(libraft::Error),
@@ -171,6 +173,12 @@ pub enum Observation<'a> {
 
     /// A client makes a call. Each `client` makes one call at a time.
     Called { call: CallId, client: u64, place: Place, group_id: GroupId, operation: Operation },
+    /// A call is made through a [`libraft::Client`], which may take it to any member.
+    Routed { call: CallId, place: Place, operation: Operation },
+    /// Such a call names this group, or has reached it. No other may see the call.
+    Reached { call: CallId, group_id: GroupId },
+    /// A state machine answers the query of such a call with `value`, after the entry `applied`.
+    Queried { call: CallId, place: Place, group_id: GroupId, applied: Index, value: u64 },
     /// The call was rejected immediately, so no completion follows.
     Refused { call: CallId, error: &'a libraft::Error },
     /// The completion of a call was delivered.
@@ -182,6 +190,8 @@ pub enum Observation<'a> {
     ClockJumped { place: Place },
     /// Something has happened in a store.
     Store { place: Place, group_id: GroupId, seen: &'a StoreObservation },
+    /// The same for a connected store in the process at `place`, which may use any member.
+    Connected { place: Place, group_id: GroupId, seen: &'a StoreObservation },
 }
 
 /// A violated rule.

@@ -25,6 +25,8 @@ pub enum Family {
     Move,
     /// Nodes advertise another address than the one that they are listed with.
     Alias,
+    /// Some calls go through clients: see `client/routed.rs` and `store/connected.rs`.
+    Client,
     /// Only on nodes with an application storage: see `storages.rs`.
     Storage,
     /// An operator action of catalog worlds: see `catalog/operator.rs`.
@@ -61,6 +63,7 @@ faults! {
     Aim: Aim;
     Move: Move;
     Alias: Alias;
+    Client: Client;
     Storage: FailingStorage SlowStorage LostObject DamagedObject;
     Catalog: CreateGroup MoveReplica DeleteGroup Drain;
 }

@@ -49,7 +49,7 @@ impl Swarm {
         }
         drawn.extend([Fault::Aim].iter().filter(|_| style > 0));
         let mut aside = Random::new(random.clone().next());
-        for (fault, once_in) in [(Fault::Move, 6), (Fault::Alias, 3)] {
+        for (fault, once_in) in [(Fault::Move, 6), (Fault::Alias, 3), (Fault::Client, 2)] {
             if aside.once_in(once_in) && style > 0 {
                 drawn.push(fault);
             }

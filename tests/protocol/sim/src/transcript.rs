@@ -53,6 +53,7 @@ impl fmt::Display for Answer {
             Answer::Value(value, done) => {
                 write!(f, "{value} (index {}, term {})", done.index, done.term)
             }
+            Answer::Routed(value) => write!(f, "{value}"),
             Answer::Done(done) => write!(f, "done (index {}, term {})", done.index, done.term),
             Answer::Failed(error) => write!(f, "{:?}, {:?}: {error}", error.code, error.outcome),
         }
@@ -154,6 +155,13 @@ impl fmt::Display for Observation<'_> {
                     "call {call} of client {client} at {place}, group {group_id}: {operation}"
                 )
             }
+            Observation::Routed { call, place, operation } => {
+                write!(f, "call {call} through the client at {place}: {operation}")
+            }
+            Observation::Reached { call, group_id } => write!(f, "call {call} is for {group_id}"),
+            Observation::Queried { call, place, group_id, applied, value } => {
+                write!(f, "{place} answers query {call} of {group_id} at {applied} with {value}")
+            }
             Observation::Refused { call, error } => {
                 write!(f, "call {call} is refused: {:?}: {error}", error.code)
             }
@@ -162,6 +170,9 @@ impl fmt::Display for Observation<'_> {
                 write!(f, "{place} has {used} {what}, of {limit}")
             }
             Observation::ClockJumped { place } => write!(f, "the clock of {place} jumps"),
+            Observation::Connected { place, group_id, seen } => {
+                write!(f, "client at {place}, store {group_id}: {seen}")
+            }
             Observation::Store { place, group_id, seen } => {
                 write!(f, "{place}, store {group_id}: {seen}")
             }

@@ -11,8 +11,8 @@ use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::budget::OPERATED_GROUPS;
-use crate::catalog::{Ledger, CATALOG};
-use crate::client::{Caller, Load, Running as RunningGroup};
+use crate::catalog::{Ledger, CATALOG, IDS};
+use crate::client::{Caller, Load, Running as RunningGroup, Target};
 use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::Hub;
 use crate::machine::{lock, RegisterMachine};
@@ -319,24 +319,37 @@ impl World {
             return;
         }
         let node = self.any_node();
+        let is_routed = self.has(Fault::Client) && self.random.once_in(3);
+        if is_routed && self.stores.is_none() {
+            let target = self.any_target();
+            return self.caller.next_routed_call(&self.nodes[node], target, client);
+        }
         let group = match self.ledger.is_some() {
             true => self.any_group_on(node),
             false => Some(self.random.below(self.groups.len() as u64) as usize),
         };
         let group_id = group.map_or(0, |group| self.groups[group].options.group_id);
         let node = &self.nodes[node];
-        let run = node.run().filter(|_| node.serves()).cloned();
-        let running = run.as_ref().and_then(|run| self.caller.running(run.id, group_id));
-        let (Some(run), Some(running)) = (run, running) else {
+        let host = node.running.as_ref().filter(|_| node.serves());
+        let running = host.and_then(|host| self.caller.running(host.run.id, group_id));
+        let (Some(host), Some(running)) = (host, running) else {
             return self.hub.core().after(20 * MS, Event::Client { client });
         };
         // In a store world, one call in sixteen still goes to the registers.
         match self.stores.as_ref().filter(|_| !self.random.once_in(16)) {
             Some(stores) => {
-                let applied = lock(&running.shared).swapped;
-                stores.next_call(&run, group_id, applied, client);
+                let applied = (!is_routed).then(|| lock(&running.shared).swapped);
+                stores.next_call(host, group_id, applied, client);
             }
-            None => self.caller.next_call(&run, group_id, client),
+            None => self.caller.next_call(&host.run, group_id, client),
+        }
+    }
+
+    /// A group for a routed call. It need not exist, or run on the caller's node.
+    fn any_target(&mut self) -> Target {
+        match self.ledger.is_some() {
+            true => Target::Id(IDS[self.random.below(IDS.len() as u64) as usize]),
+            false => Target::Group(self.random.between(1, self.groups.len() as u64)),
         }
     }
 
@@ -389,6 +402,7 @@ impl World {
             store,
             caller: self.caller.clone(),
             hosted: None,
+            activity: Default::default(),
         };
         let started = match &self.stores {
             Some(stores) => stores.start(&running.node, options, machine),
@@ -568,7 +582,7 @@ fn observe_bounds(
     let Some(plan) = plans.iter().find(|plan| plan.options.group_id == group_id) else { return };
     let options = &plan.options;
     // A scheduled backup and its read count as pending, but a busy group must not refuse them.
-    let scheduled = if run.has_archive() { 2 } else { 0 };
+    let scheduled = if run.has_archive() || plan.beginning.is_some() { 2 } else { 0 };
     for (what, used, limit) in [
         ("pending calls", status.pending_proposals, options.pending_count_max + scheduled),
         ("pending bytes", status.pending_bytes, options.pending_bytes_max),
@@ -700,6 +714,7 @@ fn node_options(random: &mut Random) -> NodeOptions {
         segment_bytes: 64 << 10,
         segments_max: random.between(2, 4),
         free_bytes_min: 32 << 10,
+        clients_max: 64,
         ..NodeOptions::default()
     }
 }

@@ -442,9 +442,14 @@ impl Groups {
         let hosted = self.hosted.get(&key);
         let group = hosted.map(|hosted| &hosted.group);
         let done = effects.completions.drain(..).filter_map(|done| match (done, hosted) {
-            ((Call::Query { callback, query }, Ok(read)), Some(hosted)) => {
-                hosted.query(query, read.index);
-                Call::One { callback, bytes: 0 }.finish(Ok(read))
+            ((Call::Query { callback, query }, mut read), Some(hosted)) => {
+                if read.is_err() && is_on(Bug::QueryWithoutAReadIndex) {
+                    read = Ok(Completion::default());
+                }
+                if let Ok(read) = &read {
+                    hosted.query(query, read.index);
+                }
+                Call::One { callback, bytes: 0 }.finish(read)
             }
             ((call, result), _) => call.finish(result),
         });

@@ -38,10 +38,8 @@ impl World {
     }
 
     fn wait_until_settled(&mut self, judge: &mut dyn Judge) {
-        let probes = self.probes();
-        let not_served =
-            |world: &mut World| world.not_settled().or_else(|| world.not_probed(&probes, None));
-        self.wait_for(&not_served, judge);
+        let not_probed = self.all_serve();
+        self.wait_for(&|world| world.not_settled().or_else(|| not_probed(world)), judge);
         self.quiet = true;
         self.wait_for(&|world| world.not_settled().or_else(|| world.not_equal()), judge);
         self.wait_for(&|world| world.not_settled().or_else(|| world.not_deleted()), judge);

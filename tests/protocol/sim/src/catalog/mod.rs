@@ -21,7 +21,7 @@ use libraft::log::{Lsn, Record, RecoveredGroup};
 use libraft::replica::{is_tombstone, undeleted_state};
 use libraft::{Catalog, Code, GroupOptions};
 
-use crate::client::Running as RunningGroup;
+use crate::client::{Running as RunningGroup, Target};
 use crate::event::{Event, RunId, MS, SECOND};
 use crate::hub::NodeRun;
 use crate::machine::lock;
@@ -36,7 +36,7 @@ use program::{Program, State};
 /// The id of the catalog's own group, which is also its alias.
 pub const CATALOG: GroupId = 1;
 /// The ids of the other groups. There are few, so that they are used again soon.
-const IDS: [GroupId; 3] = [101, 102, 103];
+pub const IDS: [GroupId; 3] = [101, 102, 103];
 /// The actions that apply to the groups of a catalog.
 const ACTIONS: [Fault; 6] = [
     Fault::Transfer,
@@ -292,6 +292,12 @@ impl World {
                 false
             }
         });
+    }
+
+    /// How a client names the group with this alias.
+    pub fn target(&self, alias: GroupId) -> Target {
+        let id = self.ledger.as_ref().map(|ledger| ledger.open().generations[&alias].id);
+        id.map_or(Target::Group(alias), Target::Id)
     }
 
     /// The position of a group other than the catalog that runs on a node.

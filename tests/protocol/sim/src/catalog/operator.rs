@@ -8,6 +8,7 @@ use libraft::ids::{GroupId, NodeId};
 use libraft::{Backup, Catalog, Change, Code, Pending, Result};
 
 use super::{alias_in, alias_of, Deletion, Generation, Ledger, CATALOG, IDS};
+use crate::client::Target;
 use crate::event::{Event, MS};
 use crate::hub::NodeRun;
 use crate::observation::{Observation, Place, Violation};
@@ -273,7 +274,13 @@ impl World {
         let node = self.any_node();
         let Some(desk) = self.desk(node) else { return };
         match follow_up {
-            FollowUp::Create(id, members) => self.create(&desk, id, members),
+            FollowUp::Create(id, members) => {
+                // These queries wait at the replicas that have not heard of the deletion.
+                for node in self.nodes.iter().filter(|_| self.has(Fault::Client)) {
+                    self.caller.route(node, Target::Id(id), true, None);
+                }
+                self.create(&desk, id, members);
+            }
             FollowUp::SetMembers(id, members) => desk.set_members(id, members),
         }
     }
@@ -287,10 +294,19 @@ impl World {
     }
 
     fn create(&mut self, desk: &Desk, id: GroupId, members: Vec<usize>) {
-        let spec = GroupSpec::new(id, members.iter().map(|node| *node as u64 + 1));
+        // The catalog chooses the nodes of every fourth group.
+        let (what, spec) = match self.groups.len() % 4 {
+            3 => {
+                ("catalog: groups placed", GroupSpec::new(id, []).with_voters(members.len() as u64))
+            }
+            _ => (
+                "catalog: groups created",
+                GroupSpec::new(id, members.iter().map(|node| *node as u64 + 1)),
+            ),
+        };
         let spec = self.enlist(desk, spec, None);
         // Another call may have moved it since.
-        desk.settle("catalog: groups created", desk.catalog.create_group(spec), |_| true);
+        desk.settle(what, desk.catalog.create_group(spec), |_| true);
     }
 
     /// Gives a group that is about to be created its alias and its plan.
@@ -301,7 +317,11 @@ impl World {
         from: Option<&Backup>,
     ) -> GroupSpec {
         let (id, at) = (spec.group_id, self.groups.len() as u64);
-        let members: Vec<usize> = spec.members.iter().map(|id| *id as usize - 1).collect();
+        let members: Vec<usize> = match spec.members.is_empty() {
+            // Any node may become a founder.
+            true => (0..self.nodes.len()).collect(),
+            false => spec.members.iter().map(|id| *id as usize - 1).collect(),
+        };
         let mut plan = Plan::drawn(&mut self.random, at, self.nodes.len());
         // As in the catalog's own group, which decides for all.
         plan.options.refuse_emptied_nodes = false;

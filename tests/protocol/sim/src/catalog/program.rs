@@ -168,6 +168,7 @@ impl Program {
             store: self.stores[&id].clone(),
             caller: self.caller.clone(),
             hosted: None,
+            activity: Default::default(),
         };
         (options, Machine::deferred(Watched { machine, _alive: alive }))
     }

@@ -18,6 +18,8 @@ use crate::registers::Payload;
 /// The sequence number of an observation.
 pub type Moment = u64;
 
+const NO_GROUP: GroupId = 0;
+
 /// See the module.
 #[derive(Default)]
 pub struct Calls {
@@ -27,6 +29,8 @@ pub struct Calls {
     effects: BTreeMap<(History, CallId), Effect>,
     /// The highest index with which a call has completed.
     acknowledged: BTreeMap<History, Index>,
+    /// When each history has branched off.
+    branched: BTreeMap<History, Moment>,
 }
 
 /// Where a swap took effect, and what it replaced.
@@ -34,13 +38,22 @@ type Effect = (Index, Term, u64);
 
 struct Call {
     place: Place,
-    /// The history of the replica that answers.
+    /// The history of the replica that answers. A routed call has none until it has reached a group.
     history: History,
+    routed: Option<Routed>,
     operation: Operation,
     called: Moment,
     /// The highest index acknowledged before the call, if its replica had a history then.
     acknowledged: Index,
     outcome: KnownOutcome,
+}
+
+/// A call through a client. Any member may answer it, in any history of its group.
+struct Routed {
+    /// The highest indexes acknowledged before the call.
+    acknowledged: BTreeMap<History, Index>,
+    /// Where it has been applied or queried, and with what result.
+    seen: Vec<(History, Effect)>,
 }
 
 /// The outcome as the client knows it.
@@ -70,6 +83,7 @@ impl Calls {
         let known = Call {
             place,
             history,
+            routed: None,
             operation,
             called,
             acknowledged,
@@ -82,6 +96,53 @@ impl Calls {
         }
     }
 
+    pub fn routed(
+        &mut self,
+        call: CallId,
+        place: Place,
+        operation: Operation,
+        now: (Moment, &Histories),
+    ) -> Verdict {
+        self.called(call, place, NO_GROUP, operation, now)?;
+        let routed = Routed { acknowledged: self.acknowledged.clone(), seen: Vec::new() };
+        self.calls.entry(call).and_modify(|known| known.routed = Some(routed));
+        Ok(())
+    }
+
+    /// A routed call stays with the first group that it has reached. In a catalog world, that is
+    /// one generation of its id.
+    pub fn reached(&mut self, call: CallId, history: History) -> Verdict {
+        let known = self.calls.get_mut(&call).filter(|known| known.routed.is_some());
+        let Some(Call { history: first, .. }) = known else { return Ok(()) };
+        if first.group_id == NO_GROUP {
+            *first = history;
+        }
+        if first.group_id == history.group_id {
+            return Ok(());
+        }
+        broken("generation", || {
+            format!("call {call} has reached group {first}, and then {history}")
+        })
+    }
+
+    /// A query may also run after its client has given up on it.
+    pub fn queried(
+        &mut self,
+        call: CallId,
+        history: History,
+        applied: Index,
+        value: u64,
+    ) -> Verdict {
+        self.reached(call, history)?;
+        let routed = self.calls.get_mut(&call).and_then(|known| known.routed.as_mut());
+        let Some(routed) = routed else {
+            return broken("query", || format!("nobody has made the query {call}"));
+        };
+        routed.seen.push((history, (applied, 0, value)));
+        let acknowledged = routed.acknowledged.get(&history).copied().unwrap_or(0);
+        require_fresh(call, applied, acknowledged)
+    }
+
     /// Completes a pending call. Returns the call and its effect in the history of its replica.
     fn end(
         &mut self,
@@ -90,6 +151,15 @@ impl Calls {
     ) -> Result<(&mut Call, Option<Effect>), Violation> {
         let waited = self.pending.remove(&call).is_some();
         match self.calls.get_mut(&call) {
+            Some(known) if waited && known.routed.is_some() => {
+                let seen = known.routed.iter().flat_map(|routed| &routed.seen);
+                let mut effects = seen.filter(|(history, _)| {
+                    self.effects.contains_key(&(*history, call))
+                        && known.is_rejected_in(*history, &self.branched)
+                });
+                let effect = effects.next().map(|(_, effect)| *effect);
+                Ok((known, effect))
+            }
             Some(known) if waited => {
                 let history = histories.of(known.place, known.history.group_id);
                 // The replica has joined a recovered group, whose indexes are its own.
@@ -127,12 +197,24 @@ impl Calls {
                 known.outcome = KnownOutcome::Value(*value, now);
                 known.require_true(call, (*value, completion), effect, machines)?;
                 known.require_committed(call, completion, commits)?;
-                known.require_fresh(call, completion)?;
+                require_fresh(call, completion.index, known.acknowledged)?;
                 if effect.is_some() {
                     let history = known.history;
                     let highest = self.acknowledged.entry(history).or_default();
                     *highest = completion.index.max(*highest);
                 }
+                Ok(())
+            }
+            Answer::Routed(value) => {
+                let mut seen = known.routed.iter().flat_map(|routed| &routed.seen);
+                let Some(&(history, (index, ..))) = seen.rfind(|(_, it)| it.2 == *value) else {
+                    let what =
+                        || format!("call {call} completes with {value}, which no member gave");
+                    return broken("completion", what);
+                };
+                (known.history, known.outcome) = (history, KnownOutcome::Value(*value, now));
+                let highest = self.acknowledged.entry(history).or_default();
+                *highest = index.max(*highest);
                 Ok(())
             }
             Answer::Done(completion) => {
@@ -156,7 +238,8 @@ impl Calls {
     pub fn took_effect(&mut self, history: History, entry: &AppliedEntry, result: u64) -> Verdict {
         let group_id = history.group_id;
         let payload = Payload::decode(&entry.data);
-        let known = payload.and_then(|payload| self.calls.get(&payload.call));
+        payload.map_or(Ok(()), |payload| self.reached(payload.call, history))?;
+        let known = payload.and_then(|payload| self.calls.get_mut(&payload.call));
         let (Some(payload), Some(known)) = (payload, known) else {
             return broken("applied call", || {
                 format!("nobody proposed {entry:?} in group {group_id}")
@@ -180,9 +263,8 @@ impl Calls {
                 )
             });
         }
-        // The end of a recovered log may hold a swap that a later leader of the old
-        // history has dropped.
-        if known.outcome == KnownOutcome::Rejected && known.history == history {
+        if known.outcome == KnownOutcome::Rejected && known.is_rejected_in(history, &self.branched)
+        {
             return broken("rejected", || {
                 format!(
                     "call {call} was rejected, and is applied at {} of group {group_id}",
@@ -190,12 +272,15 @@ impl Calls {
                 )
             });
         }
-        self.effects.insert((history, call), (entry.index, entry.term, result));
+        let effect = (entry.index, entry.term, result);
+        self.effects.insert((history, call), effect);
+        known.routed.iter_mut().for_each(|routed| routed.seen.push((history, effect)));
         Ok(())
     }
 
     /// Starts a history with the swaps of `parent` up to `kept`.
-    pub fn branch(&mut self, parent: History, history: History, kept: Index) {
+    pub fn branch(&mut self, parent: History, history: History, kept: Index, now: Moment) {
+        self.branched.insert(history, now);
         let effects = self.effects.range((parent, 0)..=(parent, CallId::MAX));
         let effects = effects.filter(|(_, (index, ..))| *index <= kept);
         let effects: Vec<_> =
@@ -258,6 +343,15 @@ impl Calls {
 }
 
 impl Call {
+    /// Whether a rejection holds in this history. The end of a recovered log may hold a swap that
+    /// a later leader of the old history has dropped.
+    fn is_rejected_in(&self, history: History, branched: &BTreeMap<History, Moment>) -> bool {
+        match self.routed {
+            Some(_) => branched.get(&history).is_none_or(|at| *at < self.called),
+            None => self.history == history,
+        }
+    }
+
     fn reject(&mut self, call: CallId, error: &Error, effect: Option<Effect>) -> Verdict {
         self.outcome = KnownOutcome::Rejected;
         if error.outcome != Outcome::Rejected {
@@ -325,17 +419,14 @@ impl Call {
             format!("call {call} completes with {}, and {committed} is committed", completion.index)
         })
     }
+}
 
-    /// A read reflects every write that was acknowledged before it began, in any register.
-    fn require_fresh(&self, call: CallId, completion: &Completion) -> Verdict {
-        let (index, acknowledged) = (completion.index, self.acknowledged);
-        if index >= acknowledged {
-            return Ok(());
-        }
-        broken("linearizability", || {
-            format!(
-                "call {call} completes at {index}, and began after {acknowledged} was acknowledged"
-            )
-        })
+/// A read reflects every write that was acknowledged before it began, in any register.
+fn require_fresh(call: CallId, index: Index, acknowledged: Index) -> Verdict {
+    if index >= acknowledged {
+        return Ok(());
     }
+    broken("linearizability", || {
+        format!("call {call} completes at {index}, and began after {acknowledged} was acknowledged")
+    })
 }

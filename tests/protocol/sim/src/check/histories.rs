@@ -80,6 +80,11 @@ impl Histories {
         History { group_id, number: self.counts.get(&group_id).map_or(0, |count| count - 1) }
     }
 
+    /// The histories of a group, oldest first.
+    pub fn all(&self, group_id: GroupId) -> impl Iterator<Item = History> {
+        (0..=self.newest(group_id).number).map(move |number| History { group_id, number })
+    }
+
     pub fn all_of(&self, place: Place) -> impl Iterator<Item = History> + '_ {
         self.of_replicas.range((place, 0)..=(place, GroupId::MAX)).map(|(_, history)| *history)
     }

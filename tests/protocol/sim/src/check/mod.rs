@@ -197,7 +197,7 @@ impl Checks {
 
     fn branch(&mut self, parent: History, history: History, kept: Index) {
         self.machines.branch(parent, history, kept);
-        self.calls.branch(parent, history, kept);
+        self.calls.branch(parent, history, kept, self.moment);
         self.stores.branch(parent, history, kept, self.moment);
     }
 
@@ -259,6 +259,15 @@ impl Checks {
         match observation {
             Observation::Called { call, place, group_id, operation, .. } => {
                 self.calls.called(*call, *place, *group_id, *operation, now)
+            }
+            Observation::Routed { call, place, operation } => {
+                self.calls.routed(*call, *place, *operation, now)
+            }
+            Observation::Reached { call, group_id } => {
+                self.calls.reached(*call, self.histories.newest(*group_id))
+            }
+            Observation::Queried { call, place, group_id, applied, value } => {
+                self.calls.queried(*call, self.histories.of(*place, *group_id), *applied, *value)
             }
             Observation::Refused { call, error } => self.calls.refused(*call, error, now.1),
             Observation::Completed { call, answer } => {
@@ -378,6 +387,9 @@ impl Judge for Checks {
             | Observation::Saved { .. }
             | Observation::Restored { .. } => self.of_machine(observation),
             Observation::Called { .. }
+            | Observation::Routed { .. }
+            | Observation::Reached { .. }
+            | Observation::Queried { .. }
             | Observation::Refused { .. }
             | Observation::Completed { .. } => self.of_client(observation),
             Observation::ClockJumped { .. } => {
@@ -387,6 +399,11 @@ impl Judge for Checks {
             Observation::Store { place, group_id, seen } => {
                 let now = When { moment: self.moment, time: now };
                 self.stores.observe(*place, self.histories.of(*place, *group_id), seen, now)
+            }
+            Observation::Connected { place, group_id, seen } => {
+                let history = self.stores.explaining(self.histories.all(*group_id), seen);
+                let history = history.unwrap_or(self.histories.newest(*group_id));
+                self.stores.observe(*place, history, seen, When { moment: self.moment, time: now })
             }
         }
     }

@@ -44,6 +44,8 @@ pub struct Connection {
     /// It breaks after this many more bytes of a snapshot.
     pub breaks_after: Option<u64>,
     pub carries_snapshot: bool,
+    /// Its dialer is a client in the process of that node.
+    pub is_of_client: bool,
     /// Nothing arrives any more, not even the news of that.
     pub is_severed: bool,
 }

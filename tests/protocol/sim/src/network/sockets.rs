@@ -18,6 +18,7 @@ use crate::event::SECOND;
 use crate::hub::{instant, Core, NodeRun};
 use crate::moments::Moment;
 use crate::observation::Observation;
+use crate::system::sleep;
 use crate::tasks;
 
 /// The buffer size of each direction in bytes, for an event loop and for a thread that blocks.
@@ -87,6 +88,25 @@ impl Sockets for SimulatedSockets {
 
     fn authenticates(&self) -> bool {
         true
+    }
+}
+
+impl NodeRun {
+    /// Connects a client in this process to an address. Blocks.
+    pub fn connect_client(&self, address: &str, timeout: Duration) -> io::Result<Box<dyn Stream>> {
+        let mut core = self.hub.core();
+        let to = core.net.node_at(address).ok_or(io::ErrorKind::AddrNotAvailable)?;
+        if core.nodes[self.node].run != self.id || core.refuses(self.node, to) {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        if core.way(self.node, to, 0).is_none() {
+            drop(core);
+            sleep(self, timeout);
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        let connection = core.add_connection(self.node, to);
+        core.net.connections.entry(connection).and_modify(|it| it.is_of_client = true);
+        Ok(Box::new(Handle::new(self, connection, DIALER)))
     }
 }
 
@@ -243,6 +263,10 @@ impl Socket for Handle {
 
     fn authenticated_peer(&self) -> Option<NodeId> {
         self.run.hub.core().end(self.connection, 1 - self.side).ok().map(|end| end.node_id)
+    }
+
+    fn is_of_client(&self) -> bool {
+        self.run.hub.core().net.connections.get(&self.connection).is_some_and(|it| it.is_of_client)
     }
 
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {

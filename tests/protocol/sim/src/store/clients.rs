@@ -17,7 +17,8 @@ use super::{status_of, HostedStore, Reply, Request, StoreObservation};
 use crate::event::{Event, RunId, MS};
 use crate::hub::{Hub, NodeRun};
 use crate::machine::{lock, RegisterMachine};
-use crate::observation::CallId;
+use crate::node::Running;
+use crate::observation::{CallId, Observation};
 use crate::random::Random;
 
 /// A node gets no further calls while this many are pending on it.
@@ -36,6 +37,7 @@ pub struct StoreClients {
 #[derive(Default)]
 pub(super) struct Table {
     pub stores: BTreeMap<(RunId, GroupId), Store>,
+    pub connected: BTreeMap<(RunId, GroupId), Store>,
     next_call: CallId,
     pending: BTreeMap<CallId, RunId>,
     /// The range of each watcher, and the revision through which it has received the events.
@@ -51,8 +53,23 @@ pub(super) struct Table {
 pub(super) struct Member {
     pub run: NodeRun,
     pub group_id: GroupId,
-    /// The last entry that it had applied when the client chose it.
-    pub applied: Index,
+    /// The last entry that it had applied when the client chose it. `None` if a connected store in
+    /// this run chooses the member.
+    applied: Option<Index>,
+}
+
+impl Member {
+    pub fn any(run: &NodeRun, group_id: GroupId) -> Member {
+        Member { run: run.clone(), group_id, applied: None }
+    }
+
+    pub fn report(&self, seen: StoreObservation) {
+        let (place, group_id) = (self.run.place, self.group_id);
+        if self.applied.is_some() {
+            return seen.report(&self.run, group_id);
+        }
+        self.run.observe(move |see| see(&Observation::Connected { place, group_id, seen: &seen }));
+    }
 }
 
 impl StoreClients {
@@ -92,11 +109,14 @@ impl StoreClients {
         let stores = std::mem::take(&mut table.stores).into_iter();
         let (stores, kept): (BTreeMap<_, _>, _) = stores.partition(|((of, _), _)| *of == run);
         table.stores = kept;
+        let connected = std::mem::take(&mut table.connected).into_iter();
+        let (connected, kept): (BTreeMap<_, _>, _) = connected.partition(|((of, _), _)| *of == run);
+        table.connected = kept;
         let holdings = std::mem::take(&mut table.holdings).into_iter();
         let (holdings, kept): (Vec<_>, _) = holdings.partition(|it| it.member.run.id == run);
         table.holdings = kept;
         drop(table);
-        drop((holdings, stores));
+        drop((holdings, stores, connected));
     }
 
     /// Reports a call that has not completed.
@@ -106,7 +126,15 @@ impl StoreClients {
     }
 
     /// Makes a client's next call, to a member that has applied the entries through `applied`.
-    pub fn next_call(&self, run: &NodeRun, group_id: GroupId, applied: Index, client: usize) {
+    /// Without that, it goes to a connected store.
+    pub fn next_call(
+        &self,
+        host: &Running,
+        group_id: GroupId,
+        applied: Option<Index>,
+        client: usize,
+    ) {
+        let run = &host.run;
         let mut random = Random::new(self.hub.core().random.next());
         let pause = random.between(1, self.workload.pause_max_ms) * MS;
         self.hub.core().after(pause, Event::Client { client });
@@ -117,6 +145,8 @@ impl StoreClients {
             return;
         };
         let Some(status) = status_of(&store) else { return };
+        let store = if applied.is_some() { Some(store) } else { self.connected(host, group_id) };
+        let Some(store) = store else { return };
         let member = Member { run: run.clone(), group_id, applied };
         if status.limits != self.workload.limits && random.once_in(4) {
             return self.other(&member, "set_limits", store.set_limits(self.workload.limits));
@@ -161,7 +191,7 @@ impl StoreClients {
             }
             Action::Renew => self.other(member, "renew_lease", store.renew_lease(known.lease)),
             Action::Revoke => {
-                StoreObservation::Revokes(known.lease).report(&member.run, group_id);
+                member.report(StoreObservation::Revokes(known.lease));
                 self.other(member, "revoke_lease", store.revoke_lease(known.lease));
             }
         }
@@ -208,13 +238,14 @@ impl StoreClients {
         pending: Pending<'static, T>,
         receive: impl FnOnce(T) -> Reply + Send + 'static,
     ) {
-        let Member { run, group_id, applied } = member.clone();
+        let (member, run) = (member.clone(), member.run.clone());
         let mut table = lock(&self.table);
         let call = table.next_call;
         table.next_call += 1;
         table.pending.insert(call, run.id);
         drop(table);
-        StoreObservation::Called { call, request, applied }.report(&run, group_id);
+        let applied = member.applied.unwrap_or(0);
+        member.report(StoreObservation::Called { call, request, applied });
         let table = self.table.clone();
         let deliver = move |result: libraft::Result<T>| {
             if run.is_over() {
@@ -223,7 +254,10 @@ impl StoreClients {
             lock(&table).pending.remove(&call);
             let reply = result.map(receive);
             run.hub.count(reply.as_ref().map_or_else(error_counter, reply_counter));
-            StoreObservation::Completed { call, reply }.report(&run, group_id);
+            if member.applied.is_none() && reply.is_ok() {
+                run.hub.count("store: answers to connected stores");
+            }
+            member.report(StoreObservation::Completed { call, reply });
         };
         let is_quick = self.hub.core().random.once_in(2);
         let submitted = match is_quick {

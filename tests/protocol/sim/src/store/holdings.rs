@@ -37,10 +37,6 @@ impl Holding {
         };
         Held { lease, lock, valid_for_ms: valid_for.as_millis() as u64, is_new }
     }
-
-    fn report(&self, seen: StoreObservation) {
-        seen.report(&self.member.run, self.member.group_id);
-    }
 }
 
 impl StoreClients {
@@ -85,7 +81,7 @@ impl StoreClients {
             let holding = Holding { member, handle, until };
             let held = holding.held(true);
             lock(&table).granted.entry(holding.member.group_id).or_default().push(held.lease);
-            holding.report(StoreObservation::Holds(held));
+            holding.member.report(StoreObservation::Holds(held));
             lock(&table).holdings.push(holding);
             Reply::Other
         }
@@ -102,7 +98,7 @@ impl StoreClients {
                 self.end(holding, false);
                 continue;
             }
-            holding.report(StoreObservation::Holds(held));
+            holding.member.report(StoreObservation::Holds(held));
             if now >= holding.until {
                 self.end(holding, random.once_in(2));
                 continue;
@@ -131,7 +127,7 @@ impl StoreClients {
     /// Without a call, the handle is only dropped. That releases a lock, and lets a lease expire.
     fn end(&self, holding: Holding, with_call: bool) {
         if with_call || matches!(holding.handle, Handle::Lock(..)) {
-            holding.report(StoreObservation::Revokes(holding.held(false).lease));
+            holding.member.report(StoreObservation::Revokes(holding.held(false).lease));
         }
         match &holding.handle {
             Handle::Lease(it, _) if with_call => self.other(&holding.member, "revoke", it.revoke()),

@@ -5,6 +5,7 @@
 //! the operator, the healing phase and all rules of other worlds apply unchanged.
 
 mod clients;
+mod connected;
 mod holdings;
 mod machine;
 mod observation;
@@ -78,6 +79,9 @@ impl World {
     pub fn abandon_leases(&mut self, judge: &mut dyn Judge) {
         let Some(clients) = self.stores.clone() else { return };
         self.wait_for(&|_| clients.not_completed(), judge);
+        if self.has(Fault::Client) {
+            self.read_connected(&clients, judge);
+        }
         clients.abandon_all();
         // After a restore or a recovery, one lease stands for the locks of earlier formations.
         let default_ms = Limits::default().lock_ttl_ms_max;

@@ -40,7 +40,7 @@ pub struct Call {
     pub place: Place,
     pub request: Request,
     pub called: Moment,
-    /// The last entry that its member had applied by then.
+    /// The last entry that its member had applied by then. 0 for a connected store.
     pub applied: Index,
 }
 
@@ -74,32 +74,15 @@ impl Calls {
         if matches!(code, Some(Code::Panicked | Code::Internal)) {
             return broken("defect", || format!("call {id} of the store ends with {reply:?}"));
         }
+        call.require_reply(id, reply, model)?;
         match (&call.request, reply) {
-            (Request::Txn(txn), Ok(Reply::Txn(result))) => {
-                call.require_entry(id, txn, Ok(Response::Txn(result.clone())), model)
-            }
-            (Request::Txn(txn), Err(error)) => {
-                if REFUSALS.contains(&error.code) && is_valid(txn) {
-                    call.require_entry(id, txn, Err(error.code), model)?;
-                }
-                self.failed(txn, error, (history, model))
-            }
-            (Request::Range(query), Ok(Reply::Range(page))) => {
-                call.require_state(id, query, Ok(page.clone()), model)
-            }
-            (Request::Range(query), Err(error)) if REFUSALS.contains(&error.code) => {
-                call.require_state(id, query, Err(error.code), model)
-            }
-            (Request::Changes { range, after }, Ok(Reply::Changes(changes))) => {
-                call.require_events(id, (range, *after), changes, model)
-            }
-            (Request::Changes { after, .. }, Err(error))
-                if error.code == Code::Compacted && after + 1 >= model.keys.compacted =>
-            {
-                broken("watch", || format!("call {id} has lost no history, and gets: {error}"))
-            }
+            (Request::Txn(txn), Err(error)) => self.failed(txn, error, (history, model)),
             _ => Ok(()),
         }
+    }
+
+    pub fn is_explained(&self, id: CallId, reply: &libraft::Result<Reply>, model: &Model) -> bool {
+        self.pending.get(&id).is_some_and(|call| call.require_reply(id, reply, model).is_ok())
     }
 
     fn failed(&mut self, txn: &Txn, error: &Error, of: (History, &Model)) -> Verdict {
@@ -146,6 +129,32 @@ impl Calls {
 }
 
 impl Call {
+    fn require_reply(&self, id: CallId, reply: &libraft::Result<Reply>, model: &Model) -> Verdict {
+        match (&self.request, reply) {
+            (Request::Txn(txn), Ok(Reply::Txn(result))) => {
+                self.require_entry(id, txn, Ok(Response::Txn(result.clone())), model)
+            }
+            (Request::Txn(txn), Err(error)) if REFUSALS.contains(&error.code) && is_valid(txn) => {
+                self.require_entry(id, txn, Err(error.code), model)
+            }
+            (Request::Range(query), Ok(Reply::Range(page))) => {
+                self.require_state(id, query, Ok(page.clone()), model)
+            }
+            (Request::Range(query), Err(error)) if REFUSALS.contains(&error.code) => {
+                self.require_state(id, query, Err(error.code), model)
+            }
+            (Request::Changes { range, after }, Ok(Reply::Changes(changes))) => {
+                self.require_events(id, (range, *after), changes, model)
+            }
+            (Request::Changes { after, .. }, Err(error))
+                if error.code == Code::Compacted && after + 1 >= model.keys.compacted =>
+            {
+                broken("watch", || format!("call {id} has lost no history, and gets: {error}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The result is that of an entry of this transaction, which was first applied during the call.
     fn require_entry(
         &self,

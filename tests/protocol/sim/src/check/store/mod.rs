@@ -95,6 +95,21 @@ impl Stores {
         }
     }
 
+    /// The first history that may have given a connected store its answer or its lease.
+    pub fn explaining(
+        &self,
+        mut histories: impl Iterator<Item = History>,
+        seen: &StoreObservation,
+    ) -> Option<History> {
+        histories.find(|history| match (seen, self.models.get(history)) {
+            (StoreObservation::Completed { call, reply }, Some(model)) => {
+                self.calls.is_explained(*call, reply, model)
+            }
+            (StoreObservation::Holds(held), Some(model)) => model.leases.contains_key(&held.lease),
+            _ => false,
+        })
+    }
+
     /// Starts a history with the state that `parent` had at `kept`.
     pub fn branch(&mut self, parent: History, history: History, kept: Index, now: Moment) {
         let model = self.models.entry(parent).or_default().until(kept);

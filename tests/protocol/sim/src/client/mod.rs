@@ -1,13 +1,15 @@
 //! The calls in a world: the sequential calls of clients, and those made from the
 //! application's callbacks.
 
+mod routed;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use libraft::error::{Code, Result};
 use libraft::ids::GroupId;
-use libraft::{Completion, Error, Group, Pending};
+use libraft::{Client, Completion, Error, Group, Pending};
 
 use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::{Hub, NodeRun};
@@ -15,6 +17,7 @@ use crate::machine::{lock, Shared};
 use crate::observation::{Answer, CallId, Observation, Operation};
 use crate::random::Random;
 use crate::registers::Payload;
+pub use routed::Target;
 
 /// The number of registers in use.
 const KEYS: u64 = 5;
@@ -68,13 +71,15 @@ pub struct Call {
 /// The deadline of a call, in the running time of its node.
 struct Deadline {
     run: NodeRun,
-    group_id: GroupId,
+    /// The group that must run there. A routed call needs none.
+    group_id: Option<GroupId>,
     at: Time,
 }
 
 #[derive(Default)]
 struct Table {
     running: BTreeMap<(RunId, GroupId), Running>,
+    clients: BTreeMap<RunId, Client>,
     next_call: CallId,
     next_value: u64,
     /// Pending calls, each with the run of the node in which it was made and the waiting client.
@@ -115,15 +120,16 @@ impl Caller {
         lock(&self.table).running.remove(&(run, group_id))
     }
 
-    /// Drops the group handles of a run that is about to end.
+    /// Drops the group handles and the client of a run that is about to end.
     pub fn forget_groups(&self, run: RunId) {
         let mut table = lock(&self.table);
         let groups = std::mem::take(&mut table.running).into_iter();
         let (gone, kept): (Vec<_>, Vec<_>) = groups.partition(|((of, _), _)| *of == run);
         table.running.extend(kept);
+        let client = table.clients.remove(&run);
         drop(table);
         // Dropping a handle is a call into the core.
-        drop(gone);
+        drop((gone, client));
     }
 
     /// Called when a run of a node has ended. Its clients stop waiting.
@@ -156,13 +162,13 @@ impl Caller {
         let (call, Deadline { run, .. }) = deadlines.iter().find(|(_, deadline)| {
             let Deadline { run, group_id, at } = deadline;
             core.nodes[run.node].running_time(core.now) > *at
-                && running.contains_key(&(run.id, *group_id))
+                && group_id.is_none_or(|group_id| running.contains_key(&(run.id, group_id)))
                 && serves(run.node)
         })?;
         Some(format!("call {call} at {} has not ended, long after its timeout", run.place))
     }
 
-    fn set_timeout(&self, call: CallId, run: &NodeRun, group_id: GroupId, timeout: Time) {
+    fn set_timeout(&self, call: CallId, run: &NodeRun, group_id: Option<GroupId>, timeout: Time) {
         let core = self.hub.core();
         // A skewed clock runs at 70% of the speed, and the library counts in ticks.
         let at = core.nodes[run.node].running_time(core.now) + timeout * 3 / 2 + SECOND;
@@ -181,6 +187,15 @@ impl Caller {
         core.after(delay, Event::Client { client });
     }
 
+    fn add_call(&self, run: &NodeRun, client: Option<usize>) -> CallId {
+        self.hub.count("calls");
+        let mut table = lock(&self.table);
+        let call = table.next_call;
+        table.next_call += 1;
+        table.pending.insert(call, (run.id, client));
+        call
+    }
+
     fn begin(
         &self,
         run: &NodeRun,
@@ -188,20 +203,15 @@ impl Caller {
         client: Option<usize>,
         operation: Operation,
     ) -> CallId {
-        let mut table = lock(&self.table);
-        let call = table.next_call;
-        table.next_call += 1;
-        table.pending.insert(call, (run.id, client));
-        let timeout = table.running.get(&(run.id, group_id)).map(|running| running.timeout);
-        drop(table);
+        let call = self.add_call(run, client);
+        let timeout = lock(&self.table).running.get(&(run.id, group_id)).map(|it| it.timeout);
         if let Some(timeout) = timeout.filter(|_| !matches!(operation, Operation::Other(_))) {
-            self.set_timeout(call, run, group_id, timeout);
+            self.set_timeout(call, run, Some(group_id), timeout);
         }
         let place = run.place;
         // The calls of a batch overlap, but a client makes only one call at a time. So each call
         // counts as another client's.
         let client = client.map_or(CALLBACK_CLIENTS + call, |client| client as u64);
-        self.hub.count("calls");
         run.observe(move |see| {
             see(&Observation::Called { call, client, place, group_id, operation });
         });
@@ -424,7 +434,7 @@ impl Caller {
     ) {
         let Some(running) = self.running(run.id, group_id) else { return };
         let call = self.begin(run, group_id, None, Operation::Other(what));
-        timeout.inspect(|timeout| self.set_timeout(call, run, group_id, *timeout));
+        timeout.inspect(|timeout| self.set_timeout(call, run, Some(group_id), *timeout));
         let (caller, run_then) = (self.clone(), run.clone());
         let done = Arc::new(Mutex::new(Some(done)));
         let done_then = done.clone();

@@ -1,0 +1,59 @@
+//! Connected stores: what [`Store::connect`] returns, with the world's sockets. Each lives in the
+//! process of a node, and reaches any member as a client.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use libraft::ids::GroupId;
+use libraft::{Router, Store};
+
+use super::clients::{Member, StoreClients};
+use super::{Reply, Request};
+use crate::machine::lock;
+use crate::node::Running;
+use crate::observation::Judge;
+use crate::world::World;
+
+impl StoreClients {
+    /// The connected store of a run. It is given the addresses that all nodes have at its first use.
+    pub(super) fn connected(&self, running: &Running, group_id: GroupId) -> Option<Store> {
+        let (run, key) = (running.run.clone(), (running.run.id, group_id));
+        if let Some(store) = lock(&self.table).connected.get(&key) {
+            return Some(store.clone());
+        }
+        let mut core = self.hub.core();
+        let all = Vec::from_iter((0..core.nodes.len()).map(|node| core.net.address(node)));
+        let addresses = core.random.sample(all, usize::MAX);
+        drop(core);
+        let connect = Box::new(move |address: &str, timeout| run.connect_client(address, timeout));
+        let router = Router::beside(&running.node, addresses, connect).ok()?;
+        let store = Store::of_router(running.node.scheduler().ok()?, router, group_id);
+        lock(&self.table).connected.insert(key, store.clone());
+        Some(store)
+    }
+}
+
+impl World {
+    /// In a healed world, a linearizable read must succeed on each node's connected store.
+    pub(super) fn read_connected(&mut self, clients: &StoreClients, judge: &mut dyn Judge) {
+        let answered = Arc::new(Mutex::new(BTreeSet::new()));
+        let not_answered = |world: &mut World| {
+            let groups = 1..=world.groups.len() as GroupId;
+            let mut all = groups.flat_map(|id| (0..world.nodes.len()).map(move |node| (node, id)));
+            let (node, group_id) = all.find(|it| !lock(&answered).contains(it))?;
+            let missing = format!("a client at node {} does not reach store {group_id}", node + 1);
+            let running = world.nodes[node].running.as_ref();
+            let running = running.filter(|_| clients.not_completed().is_none());
+            let store = running.and_then(|running| clients.connected(running, group_id));
+            if let Some((running, store)) = running.zip(store) {
+                let (member, answered) = (Member::any(&running.run, group_id), answered.clone());
+                clients.call(&member, Request::Other("revision"), store.revision(), move |_| {
+                    lock(&answered).insert((node, group_id));
+                    Reply::Other
+                });
+            }
+            Some(missing)
+        };
+        self.wait_for(&not_answered, judge);
+    }
+}
