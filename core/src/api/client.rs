@@ -55,7 +55,7 @@ impl Client {
     /// until one of `addresses` has answered, for about 10 seconds at most.
     ///
     /// `client_key` is empty if the connections of the nodes are plain. Otherwise it is one of
-    /// these, or the path of a file that has it, which is read for each new connection:
+    /// these, or the path of a file that has it, which may be replaced at any time:
     ///
     /// - a text from [`generate_client_key`](crate::generate_client_key);
     /// - with your own authority, PEM: the client's certificate, then those of the authorities, and

@@ -239,19 +239,32 @@ fn a_node_has_no_rights_in_a_group_of_which_it_is_no_member() {
 }
 
 #[test]
-fn a_new_node_adds_itself_with_the_key_of_an_admin_which_is_read_for_each_connection() {
+fn a_new_node_adds_itself_with_the_key_of_an_admin_which_has_replaced_another_in_its_file() {
     let folder = Folder::with_key();
-    let members = members(&folder, 2, Behaviour::default);
+    let _members = members(&folder, 2, Behaviour::default);
     let (path, add) = (folder.node(9), || [Change::add_voter(3, folder.address(3))]);
     std::fs::write(&path, key(&folder, ClientRole::Write)).unwrap();
     let client = Client::connect([folder.address(1)], path.to_str().unwrap()).unwrap();
     let new = start(serving(&folder, 3), group_options(&[]), Behaviour::default());
     assert_eq!(client.change_membership(1, add()).wait().unwrap_err().code, Code::PermissionDenied);
     std::fs::write(&path, key(&folder, ClientRole::Admin)).unwrap();
-    members[0].node.close().wait().unwrap();
-    let _first = start(serving(&folder, 1), group_options(&[]), Behaviour::default());
-    eventually("a call on a new connection", || client.propose(1, "a").wait().ok());
-    client.change_membership(1, add()).timeout(TIMEOUT).wait().unwrap();
+    eventually("a call with the new key", || {
+        client.propose(1, "none of these fails").timeout(TIMEOUT).wait().unwrap();
+        client.change_membership(1, add()).timeout(TIMEOUT).wait().ok()
+    });
     read(&new.group).unwrap();
     assert_eq!(membership::roles(&new.group).len(), 3);
+}
+
+#[test]
+fn a_key_that_has_expired_is_not_taken_for_an_outage() {
+    let folder = Folder::with_key();
+    let _members = members(&folder, 1, Behaviour::default);
+    let (cluster_key, valid_for) = (node_options(&folder, 1).cluster_key, Duration::from_secs(2));
+    let client = eventually("a connection before the expiry", || {
+        let key = generate_client_key(&cluster_key, "tests", "web", ClientRole::Read, valid_for);
+        Client::connect([folder.address(1)], &key.unwrap()).ok()
+    });
+    let error = eventually("the expiry", || client.query(1, "").timeout(TIMEOUT).wait().err());
+    assert!(!error.retriable() && error.message.contains("expired"), "{error:?}");
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::{poll_fn, Future};
 use std::pin::{pin, Pin};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::task::{ready, Context, Poll};
 use std::time::Duration;
@@ -34,6 +34,7 @@ struct Shared {
     calls: Mutex<Option<Calls>>,
     /// Counts the times that bytes have arrived.
     arrivals: AtomicU64,
+    is_retired: AtomicBool,
     /// A child shares the connection with its parent, and must leave it alone.
     fork_generation: u64,
 }
@@ -50,8 +51,8 @@ impl Caller {
         let watch = poller.new_watch();
         let link = Link::new(stream, &watch, Order::Kept, ANSWER_BYTES_MAX)?;
         let (outbox, calls) = (link.outbox().clone(), Mutex::new(Some(Calls::default())));
-        let (arrivals, fork_generation) = (AtomicU64::new(0), fork_generation());
-        let shared = Arc::new(Shared { outbox, calls, arrivals, fork_generation });
+        let ((arrivals, is_retired), fork_generation) = (Default::default(), fork_generation());
+        let shared = Arc::new(Shared { outbox, calls, arrivals, is_retired, fork_generation });
         poller.add(&watch, Receiver { link, shared: shared.clone() });
         Ok(Caller(shared))
     }
@@ -116,6 +117,15 @@ impl Caller {
 
     pub fn has_ended(&self) -> bool {
         self.0.calls.lock().is_none()
+    }
+
+    /// It stays open for its calls, but [`Caller::takes_calls`] becomes false.
+    pub fn retire(&self) {
+        self.0.is_retired.store(true, Ordering::Relaxed);
+    }
+
+    pub fn takes_calls(&self) -> bool {
+        !self.has_ended() && !self.0.is_retired.load(Ordering::Relaxed)
     }
 
     /// Completes when the connection has ended.

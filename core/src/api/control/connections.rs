@@ -79,6 +79,12 @@ impl Connections {
         Ok((connection, location))
     }
 
+    /// Later calls get new connections. Each old one ends when no call or route has it.
+    pub fn renew(&self) {
+        let open = self.open.lock().as_mut().map(std::mem::take);
+        open.iter().flat_map(BTreeMap::values).for_each(|caller| caller.retire());
+    }
+
     /// Calls in flight fail with an unknown outcome.
     pub fn close(&self) {
         let open = self.open.lock().take();
@@ -110,7 +116,7 @@ impl Connections {
 
     fn find_open(&self, address: &str) -> Result<Option<Arc<Caller>>> {
         let open = self.open.lock();
-        Ok(open.as_ref().ok_or_else(closed)?.get(address).filter(|it| !it.has_ended()).cloned())
+        Ok(open.as_ref().ok_or_else(closed)?.get(address).filter(|it| it.takes_calls()).cloned())
     }
 
     async fn dial(self: Arc<Self>, address: String) -> Result<Arc<Caller>> {
@@ -132,7 +138,7 @@ impl Connections {
         });
         let mut open = self.open.lock();
         let open = open.as_mut().ok_or_else(closed)?;
-        open.retain(|_, caller| !caller.has_ended());
+        open.retain(|_, caller| caller.takes_calls());
         open.insert(address, caller.clone());
         Ok(caller)
     }
@@ -156,8 +162,8 @@ impl Connection {
         }
     }
 
-    pub fn has_ended(&self) -> bool {
-        matches!(self, Connection::Remote(caller) if caller.has_ended())
+    pub fn takes_calls(&self) -> bool {
+        !matches!(self, Connection::Remote(caller) if !caller.takes_calls())
     }
 }
 

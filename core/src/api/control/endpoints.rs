@@ -60,6 +60,11 @@ impl Endpoints {
         addresses.extend(new.into_iter().cloned());
     }
 
+    /// What the file of the key has now. `None` without a file, or while that has no valid key.
+    pub(super) fn key_in_file(&self) -> Option<Vec<u8>> {
+        std::fs::read(&self.client_key).ok().filter(|_| self.security().is_ok())
+    }
+
     /// All addresses, in the order in which to try them.
     pub fn addresses(&self) -> Vec<String> {
         self.addresses.lock().iter().cloned().collect()

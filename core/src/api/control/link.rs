@@ -119,6 +119,8 @@ pub(super) struct Link {
     /// The sum of `unfinished`, and its limit.
     unfinished_bytes: usize,
     bytes_max: usize,
+    /// The message whose further frames are ignored.
+    discarded: Option<u64>,
 }
 
 impl Link {
@@ -132,8 +134,17 @@ impl Link {
     ) -> Result<Link> {
         stream.watch(watch).map_err(|error| Error::of_system("cannot poll a socket", &error))?;
         let outbox = Arc::new(Outbox { unsent: Mutex::default(), order, link: watch.waker() });
-        let (output, input, unfinished) = Default::default();
-        Ok(Link { stream, outbox, output, input, unfinished, unfinished_bytes: 0, bytes_max })
+        let (output, input, unfinished, unfinished_bytes, discarded) = Default::default();
+        Ok(Link {
+            stream,
+            outbox,
+            output,
+            input,
+            unfinished,
+            unfinished_bytes,
+            bytes_max,
+            discarded,
+        })
     }
 
     pub fn outbox(&self) -> &Arc<Outbox> {
@@ -143,6 +154,14 @@ impl Link {
     /// Of the messages that have arrived in part.
     pub fn unfinished_bytes(&self) -> usize {
         self.unfinished_bytes
+    }
+
+    /// Gives up the message that is arriving, and returns its id. `None` if there are several,
+    /// which a caller never sends.
+    pub fn discard_unfinished(&mut self) -> Option<u64> {
+        (self.unfinished.len() == 1 && self.discarded.is_none()).then_some(())?;
+        (self.discarded, self.unfinished_bytes) = (Some(self.unfinished.pop_first()?.0), 0);
+        self.discarded
     }
 
     pub fn send(&mut self) -> io::Result<()> {
@@ -197,6 +216,11 @@ impl Link {
                 return Ok(());
             }
             self.input.advance(HEADER_BYTES);
+            if self.discarded == Some(id) {
+                self.input.advance(length);
+                self.discarded.take_if(|_| is_last);
+                continue;
+            }
             let mut message = self.unfinished.remove(&id).unwrap_or_default();
             self.unfinished_bytes -= message.len();
             message.unsplit(self.input.split_to(length));
@@ -227,15 +251,20 @@ mod tests {
     use super::*;
     use crate::os::{fork::CloseOnFork, socket, stream};
 
-    /// The messages that arrive, until the receiver fails or has all of them.
-    fn carry(order: Order, bytes_max: usize, lengths: &[usize]) -> Vec<(u64, usize)> {
+    fn links(order: Order, bytes_max: usize) -> (Link, Link, mio::Poll) {
         let (poll, (near, far)) = (mio::Poll::new().unwrap(), socket::pair().unwrap());
         let registry = Some(Arc::new(poll.registry().try_clone().unwrap()));
         let watch = Watch::new(1, Waker::noop().clone(), registry);
-        let [mut sender, mut receiver] = [near, far].map(|socket| {
+        let [sender, receiver] = [near, far].map(|socket| {
             let stream = stream::of_socket(CloseOnFork::adopt(socket));
             Link::new(stream, &watch, order, bytes_max).unwrap()
         });
+        (sender, receiver, poll)
+    }
+
+    /// The messages that arrive, until the receiver fails or has all of them.
+    fn carry(order: Order, bytes_max: usize, lengths: &[usize]) -> Vec<(u64, usize)> {
+        let (mut sender, mut receiver, _poll) = links(order, bytes_max);
         for (id, length) in (0..).zip(lengths) {
             sender.outbox().push(id, vec![id as u8; *length].into());
         }
@@ -253,6 +282,19 @@ mod tests {
         let [long, medium, empty] = [0, 1, 2].map(|id| (id as u64, lengths[id]));
         assert_eq!(carry(Order::Interleaved, usize::MAX, &lengths), [empty, medium, long]);
         assert_eq!(carry(Order::Kept, usize::MAX, &lengths), [long, medium, empty]);
+    }
+
+    #[test]
+    fn a_link_continues_after_a_message_that_is_discarded() {
+        let (mut sender, mut receiver, _poll) = links(Order::Kept, usize::MAX);
+        sender.outbox().push(1, vec![0; 100 * PART_BYTES].into());
+        sender.outbox().push(2, Bytes::from("next"));
+        let (mut messages, mut discarded) = (Vec::new(), None);
+        while messages.is_empty() {
+            sender.send().and(receiver.receive(&mut messages)).unwrap();
+            discarded = discarded.or_else(|| receiver.discard_unfinished());
+        }
+        assert_eq!((discarded, messages), (Some(1), vec![(2, Bytes::from("next"))]));
     }
 
     #[test]

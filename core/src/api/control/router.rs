@@ -23,7 +23,7 @@ use crate::types::ids::GroupId;
 
 /// While a call waits, its member is asked this often whether it is still ready.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a client learns the nodes of its cluster, even if it makes no call.
+/// How often a client learns the nodes of its cluster and reads its key, even if it makes no call.
 const LEARN_INTERVAL: Duration = Duration::from_secs(5);
 const CONNECT_PAUSE: Duration = Duration::from_millis(100);
 /// A member gives up earlier than its client, so that its reason arrives in time: by a quarter of
@@ -90,7 +90,16 @@ impl Router {
         let router = Router::over(scheduler.clone(), endpoints, Dialer::Client(poller));
         let shared = router.0.clone();
         scheduler::start(Box::pin(async move {
+            let connections = &shared.connections;
+            let mut key = connections.endpoints.key_in_file();
             while shared.sleep(LEARN_INTERVAL).await.is_ok() {
+                // The node would end a connection at the expiry of its key, in the middle of calls.
+                let new = connections.endpoints.key_in_file();
+                if new.is_some() && new != key {
+                    key = new;
+                    connections.renew();
+                    shared.routes.lock().values_mut().for_each(|route| route.member = None);
+                }
                 // Calls report that no node answers.
                 let _ = shared.learn().await;
             }
@@ -196,7 +205,7 @@ impl Router {
         let late = format!("no member of group {group_id} has answered in time");
         let late =
             expire(self.scheduler(), self.left(course.end), Error::rejected(Code::Timeout, late));
-        let Found { generation, member } = first(self.0.search(group_id), late).await?;
+        let Found { generation, member, .. } = first(self.0.search(group_id), late).await?;
         course.generation = course.generation.or(generation).or(known);
         if generation > course.generation {
             let message = format!("group {group_id} was deleted, and its id is now another's");
@@ -274,7 +283,7 @@ impl Router {
 impl Shared {
     fn route(&self, group_id: GroupId) -> Option<Route> {
         let mut route = self.routes.lock().get(&group_id)?.clone();
-        route.member.take_if(|member| member.connection.has_ended());
+        route.member.take_if(|member| !member.connection.takes_calls());
         Some(route)
     }
 
@@ -294,10 +303,9 @@ impl Shared {
         let preferred = own.flatten().map(|member| member.address.clone());
         let found = search(&self.connections, group_id, preferred, known).await;
         self.connections.check_open()?;
-        let is_absent = found.member.as_ref().is_err_and(|it| it.code == Code::GroupNotFound);
         let member = found.member.clone().ok().filter(|it| it.fitness == Fitness::Ready);
         let (found_at, mut routes) = (self.connections.scheduler.now(), self.routes.lock());
-        match found.generation.or(known).filter(|_| !is_absent) {
+        match found.generation.or(known.filter(|_| !found.have_all_answered)) {
             Some(generation) => routes.insert(group_id, Route { generation, member, found_at }),
             None => routes.remove(&group_id),
         };

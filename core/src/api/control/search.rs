@@ -26,6 +26,7 @@ pub(super) struct Found {
     /// The newest one that a node has named.
     pub generation: Option<Generation>,
     pub member: Result<Arc<Member>>,
+    pub have_all_answered: bool,
 }
 
 #[derive(Default)]
@@ -35,8 +36,11 @@ struct Search {
     members: BTreeSet<NodeId>,
     generation: Option<Generation>,
     best: Option<Member>,
+    /// The client has found this generation before, so earlier ones are deleted.
+    known: Option<Generation>,
     has_catalog: bool,
-    has_silent_node: bool,
+    /// Of the nodes that have not answered.
+    failures: Vec<Code>,
     /// What each node without a replica has said.
     causes: Vec<String>,
 }
@@ -49,29 +53,19 @@ pub(super) async fn search(
     mut preferred: Option<String>,
     known: Option<Generation>,
 ) -> Found {
-    let mut search = Search::default();
+    let mut search = Search { known, ..Search::default() };
     while let Some(address) = preferred.take().or_else(|| search.next(connections)) {
         search.asked.insert(address.clone());
         match connections.locate(&address, group_id).await {
             Ok((connection, location)) => search.note(address, connection, location),
             Err(error) => {
-                search.has_silent_node = true;
+                search.failures.push(error.code);
                 search.causes.push(error.message);
             }
         }
     }
-    let Search { generation, best, has_catalog, has_silent_node, causes, .. } = search;
-    let member = best.map(Arc::new);
-    // A catalog knows of its own groups, which have a generation, wherever they run.
-    let is_absent = generation.is_none() && (!has_silent_node || has_catalog && known != Some(0));
-    let error = || match is_absent {
-        true => Error::rejected(Code::GroupNotFound, format!("no node has group {group_id}")),
-        false => {
-            let message = format!("no node serves group {group_id}: {}", causes.join("; "));
-            Error::rejected(Code::Unreachable, message)
-        }
-    };
-    Found { generation, member: member.ok_or_else(error) }
+    let member = search.best.take().map(Arc::new).ok_or_else(|| search.error(group_id));
+    Found { generation: search.generation, member, have_all_answered: search.failures.is_empty() }
 }
 
 impl Search {
@@ -95,7 +89,7 @@ impl Search {
         self.nodes.extend(nodes);
         self.members.extend(members);
         self.has_catalog |= has_catalog;
-        self.generation = self.generation.max(generation);
+        self.generation = self.generation.max(generation.filter(|it| Some(*it) >= self.known));
         // A node that was down while the group was deleted may still run it.
         self.best.take_if(|best| Some(best.generation) < self.generation);
         let Some((generation, fitness)) = replica.filter(|it| Some(it.0) == self.generation) else {
@@ -104,5 +98,26 @@ impl Search {
         if self.best.as_ref().is_none_or(|best| best.fitness < fitness) {
             self.best = Some(Member { address, connection, generation, fitness, problem });
         }
+    }
+
+    /// Why there is no member.
+    fn error(&self, group_id: GroupId) -> Error {
+        let causes = self.causes.join("; ");
+        let is_refused = |code: &Code| !matches!(code, Code::Unreachable | Code::Busy);
+        let (code, message) = match (self.generation, &self.failures[..]) {
+            (None, []) => (Code::GroupNotFound, format!("no node has group {group_id}")),
+            // A catalog knows of its own groups, which have a generation, wherever they run.
+            (None, _) if self.has_catalog && self.known != Some(0) => (
+                Code::GroupNotFound,
+                format!(
+                    "neither the catalog nor a node that answers has group {group_id}: {causes}"
+                ),
+            ),
+            (_, all @ [code, ..]) if self.nodes.is_empty() && all.iter().all(is_refused) => {
+                (*code, format!("no node accepts this client: {causes}"))
+            }
+            _ => (Code::Unreachable, format!("no node serves group {group_id}: {causes}")),
+        };
+        Error::rejected(code, message)
     }
 }

@@ -78,6 +78,12 @@ impl Running {
         share.update(self.bytes + self.unfinished_bytes + outbox.bytes())
     }
 
+    /// Notes how much has arrived of the requests that are not complete.
+    fn has_room_for(&mut self, unfinished_bytes: usize, outbox: &Outbox) -> bool {
+        self.unfinished_bytes = unfinished_bytes;
+        unfinished_bytes <= self.bytes_max(outbox)
+    }
+
     fn has_unread_answers(&mut self, outbox: &Outbox) -> bool {
         outbox.is_full() || outbox.bytes() > self.bytes_max(outbox)
     }
@@ -101,9 +107,13 @@ impl Source for Server {
                 self.requests.answer(id, Err(error));
             }
         }
-        let mut running = running.lock();
-        running.unfinished_bytes = self.link.unfinished_bytes();
-        running.unfinished_bytes <= running.bytes_max(outbox)
+        if !running.lock().has_room_for(self.link.unfinished_bytes(), outbox) {
+            let Some(id) = self.link.discard_unfinished() else { return false };
+            running.lock().has_room_for(0, outbox);
+            let message = "the node has no room for so large a request now: try again later";
+            self.requests.answer(id, Err(Error::rejected(Code::Busy, message)));
+        }
+        true
     }
 }
 

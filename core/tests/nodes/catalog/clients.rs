@@ -78,3 +78,21 @@ fn a_call_stays_with_its_generation_and_the_next_call_finds_the_new_one() {
     idle.propose(ROOM, "new").timeout(TIMEOUT).wait().unwrap();
     assert_eq!(waiting.query(ROOM, " ").timeout(TIMEOUT).wait().unwrap(), "new");
 }
+
+#[test]
+fn a_client_never_returns_to_a_deleted_generation() {
+    let folder = Folder::new();
+    let mut hosts = five_hosts(&folder);
+    create(&hosts[0], &[5]);
+    hosts.remove(4).close();
+    hosts[0].catalog.delete_group(ROOM).wait().unwrap();
+    create(&hosts[0], &[2]);
+    let client = Client::connect([folder.address(1)], "").unwrap();
+    client.propose(ROOM, "new").timeout(TIMEOUT).wait().unwrap();
+    hosts.drain(..).for_each(Host::close);
+    let returned = serving(&folder, 5);
+    returned.room().wait_ready(TIMEOUT).wait().unwrap();
+    for _ in 0..2 {
+        assert_eq!(client.query(ROOM, "").wait().unwrap_err().code, Code::GroupNotFound);
+    }
+}
