@@ -31,6 +31,8 @@ pub(super) struct Found {
 
 #[derive(Default)]
 struct Search {
+    /// Those that the client knew at the beginning. The answers add `nodes`.
+    addresses: Vec<String>,
     asked: BTreeSet<String>,
     nodes: BTreeMap<NodeId, String>,
     members: BTreeSet<NodeId>,
@@ -53,8 +55,9 @@ pub(super) async fn search(
     mut preferred: Option<String>,
     known: Option<Generation>,
 ) -> Found {
-    let mut search = Search { known, ..Search::default() };
-    while let Some(address) = preferred.take().or_else(|| search.next(connections)) {
+    let mut search =
+        Search { known, addresses: connections.endpoints.addresses(), ..Search::default() };
+    while let Some(address) = preferred.take().or_else(|| search.next()) {
         search.asked.insert(address.clone());
         match connections.locate(&address, group_id).await {
             Ok((connection, location)) => search.note(address, connection, location),
@@ -71,17 +74,17 @@ pub(super) async fn search(
 impl Search {
     /// Nodes that no answer has named as members are asked only if the others have no replica that
     /// serves. An unfit one may know no members, or those of long ago.
-    fn next(&self, connections: &Connections) -> Option<String> {
+    fn next(&self) -> Option<String> {
         if self.best.as_ref().is_some_and(|best| best.fitness == Fitness::Ready) {
             return None;
         }
         let others = self.nodes.iter().filter(|(node_id, _)| !self.members.contains(node_id));
         let others = BTreeSet::from_iter(others.map(|(_, address)| address));
-        let mut left = connections.endpoints.addresses();
-        left.retain(|address| !self.asked.contains(address));
-        let likely = left.iter().find(|address| !others.contains(address));
+        let all = self.addresses.iter().chain(self.nodes.values());
+        let mut left = all.filter(|address| !self.asked.contains(*address));
+        let likely = left.clone().find(|address| !others.contains(address));
         let is_served = self.best.as_ref().is_some_and(|best| best.fitness > Fitness::Unfit);
-        likely.or(left.first().filter(|_| !is_served)).cloned()
+        likely.or(left.next().filter(|_| !is_served)).cloned()
     }
 
     fn note(&mut self, address: String, connection: Connection, location: Location) {
