@@ -1294,8 +1294,8 @@ typedef struct libraft_credentials {
 //   caches. A group may hold half of what the others leave, within its own limits, so a busy one
 //   does not starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
 // - `clients_max`: How many clients of other hosts may be connected to this node's port. Each
-//   takes a file descriptor. With 0, the node serves none. Without `cluster_key` or `certificate`,
-//   every client is an admin. By default 0; from 0 to 65,536.
+//   takes a file descriptor, and may connect to every node. With 0, the node serves none. Without
+//   `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to 65,536.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.

@@ -353,7 +353,7 @@ fn a_node_with_a_wrong_key_says_so() {
     assert!(problems.contains("this node is a voter, but the program has not started"));
     assert!(problems.ends_with("(docs/problems.md#no_groups)\n"), "{problems}");
     cluster.join(node, &[]);
-    cluster.until(3, &["health"], "it does not use a cluster key that this node has");
+    cluster.until(3, &["health"], "the two sides are not from the same cluster key");
 }
 
 #[test]

@@ -61,8 +61,9 @@ impl Client {
     /// - with your own authority, PEM: the client's certificate, then those of the authorities, and
     ///   its private key.
     ///
-    /// **Errors**: `Unreachable`, `PermissionDenied`, `HandshakeRefused`; `AddressInvalid`;
-    /// `InvalidArgument` for the key, also if it has expired.
+    /// **Errors**: `Unreachable`, `PermissionDenied`, `HandshakeRefused`; `Busy` if the nodes have
+    /// `clients_max` clients; `AddressInvalid`; `InvalidArgument` for the key, also if it has
+    /// expired.
     pub fn connect(
         addresses: impl IntoIterator<Item = impl Into<String>>,
         client_key: &str,

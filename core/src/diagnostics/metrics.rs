@@ -235,6 +235,7 @@ fn node_metrics(text: &mut Text, node: &NodeStatus, metrics: &NodeMetrics<'_>) {
             u64::from(node.failure.is_some()),
         ),
         ("connected_peers", "gauge", "Other nodes that are connected now.", node.connected_peers),
+        ("connected_clients", "gauge", "Clients that are connected now.", node.connected_clients),
         (
             "refused_connections_total",
             "counter",

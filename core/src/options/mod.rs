@@ -125,8 +125,8 @@ pub struct NodeOptions {
     /// starve a quiet one.
     pub memory_bytes_max: u64,
     /// How many clients of other hosts may be connected to this node's port. Each takes a file
-    /// descriptor. With 0, the node serves none. Without `cluster_key` or `certificate`, every
-    /// client is an admin.
+    /// descriptor, and may connect to every node. With 0, the node serves none. Without
+    /// `cluster_key` or `certificate`, every client is an admin.
     pub clients_max: u64,
 }
 

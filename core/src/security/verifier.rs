@@ -92,8 +92,8 @@ impl Verifier {
         self.names.subject(name).ok_or_else(|| {
             let (name, own) = (sanitized(name), self.names.name_of(1));
             Refusal(format!(
-                "its certificate names {name}, which is not a node of this cluster: here, node 1 \
-                 is {own}"
+                "the two sides name different clusters: its certificate says {name}, and here \
+                 node 1 would be {own}"
             ))
         })
     }
@@ -124,7 +124,7 @@ fn refusal(error: &webpki::Error, has_cluster_key: bool) -> Refusal {
     Refusal(match error {
         Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => {
             let cause = match has_cluster_key {
-                true => "it does not use a cluster key that this node has",
+                true => "the two sides are not from the same cluster key",
                 false => "none of `authorities` has signed it",
             };
             format!("its certificate comes from another authority: {cause}")

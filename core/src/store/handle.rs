@@ -81,7 +81,7 @@ impl Store {
     /// others, and goes to another one when its own dies, hangs or has no leader. Watches, leases
     /// and locks continue there. See [`Client::connect`](crate::Client::connect) for `client_key`.
     ///
-    /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`, `HandshakeRefused`;
+    /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`, `HandshakeRefused`, `Busy`;
     /// `InvalidArgument` for the key, or `AddressInvalid`.
     pub fn connect(
         addresses: impl IntoIterator<Item = impl Into<String>>,
@@ -364,8 +364,7 @@ impl Store {
         if client.scheduler.is_forked() || client.closing.is_set() {
             return Err(closed());
         }
-        let message =
-            "another process or handle runs the store's node: use `raftctl` on its directory";
+        let message = "another process or handle runs the store's node: use `raftctl` on that node";
         client.group().ok_or_else(|| Error::rejected(Code::NotFound, message))
     }
 

@@ -16,6 +16,11 @@ pub struct AdmittedClient {
 }
 
 impl Transport {
+    pub(super) fn connected_clients(&self) -> usize {
+        // The transport holds one reference itself.
+        Arc::strong_count(&self.clients) - 1
+    }
+
     /// Decides on a client that speaks this version of the protocol.
     pub(super) fn admit_client(
         &self,
@@ -33,8 +38,7 @@ impl Transport {
         let identity = identity.ok_or_else(|| {
             refuse(Code::PermissionDenied, "takes no node's certificate for a client's")
         })?;
-        // The transport holds one reference itself.
-        let (count, count_max) = (Arc::strong_count(&self.clients) - 1, self.options.clients_max);
+        let (count, count_max) = (self.connected_clients(), self.options.clients_max);
         if count_max == 0 {
             Err(refuse(Code::PermissionDenied, "serves no clients: set its option `clients_max`"))
         } else if count >= count_max {

@@ -150,6 +150,7 @@ pub enum Inbound {
 pub struct TransportStatus {
     /// The number of peers to which envelopes can be sent.
     pub connected_peers: u64,
+    pub connected_clients: u64,
     /// Frames that were garbage, damaged, oversized or forged. Each of them closed its connection.
     pub refused_frames: u64,
     /// Handshakes that this node refused, that timed out, or that were dropped in a flood of
@@ -440,7 +441,8 @@ impl Transport {
         let mut dial_errors: Vec<(NodeId, String)> =
             listed.filter_map(|(id, peer)| Some((*id, peer.why_unreachable(*id)?))).collect();
         dial_errors.sort();
-        TransportStatus { dial_errors, ..self.status.clone() }
+        let connected_clients = self.connected_clients() as u64;
+        TransportStatus { dial_errors, connected_clients, ..self.status.clone() }
     }
 
     /// The current round-trip time to each connected peer, where the system reports it.

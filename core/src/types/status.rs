@@ -44,6 +44,8 @@ pub struct NodeStatus {
     pub groups: u64,
     /// How many other nodes are connected now.
     pub connected_peers: u64,
+    /// How many connections count towards `clients_max` now.
+    pub connected_clients: u64,
     /// How many frames (messages between nodes) were refused since the node was opened.
     pub refused_frames: u64,
     /// How many connections were refused since the node was opened.

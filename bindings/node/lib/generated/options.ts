@@ -141,8 +141,8 @@ export interface NodeOptions {
   memoryBytesMax?: number | undefined;
   /**
    * How many clients of other hosts may be connected to this node's port. Each takes a file
-   * descriptor. With 0, the node serves none. Without `clusterKey` or `certificate`, every client
-   * is an admin. By default 0; from 0 to 65,536.
+   * descriptor, and may connect to every node. With 0, the node serves none. Without `clusterKey`
+   * or `certificate`, every client is an admin. By default 0; from 0 to 65,536.
    */
   clientsMax?: number | undefined;
 }

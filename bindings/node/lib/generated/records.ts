@@ -55,6 +55,8 @@ export interface NodeStatus {
   groups: number;
   /** How many other nodes are connected now. */
   connectedPeers: number;
+  /** How many connections count towards `clientsMax` now. */
+  connectedClients: number;
   /** How many frames (messages between nodes) were refused since the node was opened. */
   refusedFrames: number;
   /** How many connections were refused since the node was opened. */

@@ -144,8 +144,9 @@ class Node(idioms.NodeIdioms):
                 own limits, so a busy one does not starve a quiet one. By default 2 GiB; from 1 MiB
                 to 1,024 TiB.
             clients_max: How many clients of other hosts may be connected to this node's port. Each
-                takes a file descriptor. With 0, the node serves none. Without `cluster_key` or
-                `certificate`, every client is an admin. By default 0; from 0 to 65,536.
+                takes a file descriptor, and may connect to every node. With 0, the node serves
+                none. Without `cluster_key` or `certificate`, every client is an admin. By default
+                0; from 0 to 65,536.
         """
         options = {
             "cluster": cluster,

@@ -514,6 +514,8 @@ class NodeStatus:
     """How many groups run on this node."""
     connected_peers: int
     """How many other nodes are connected now."""
+    connected_clients: int
+    """How many connections count towards `clients_max` now."""
     refused_frames: int
     """How many frames (messages between nodes) were refused since the node was opened."""
     refused_connections: int

@@ -33,6 +33,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["compared_index", "comparedIndex", "comparedIndex"],
     ["connect_client", "connectClient", "connectClient"],
     ["connect_store", "connectStore", "connectStore"],
+    ["connected_clients", "connectedClients", "connectedClients"],
     ["connected_peers", "connectedPeers", "connectedPeers"],
     ["create_group", "createGroup", "createGroup"],
     ["create_revision", "createRevision", "createRevision"],

@@ -305,19 +305,20 @@ impl Shared {
         self.connections.check_open()?;
         let member = found.member.clone().ok().filter(|it| it.fitness == Fitness::Ready);
         let (found_at, mut routes) = (self.connections.scheduler.now(), self.routes.lock());
-        match found.generation.or(known.filter(|_| !found.have_all_answered)) {
+        match found.generation.or(known.filter(|_| !found.is_conclusive)) {
             Some(generation) => routes.insert(group_id, Route { generation, member, found_at }),
             None => routes.remove(&group_id),
         };
         Ok(found)
     }
 
-    /// Learns the nodes from the first that answers. A refusal outranks the other errors.
+    /// Learns the nodes from the first that answers. A refusal outranks `Busy`, and that outranks
+    /// silence.
     async fn learn(&self) -> Result<()> {
         let (mut code, mut causes) = (Code::Unreachable, Vec::new());
         for address in self.connections.endpoints.addresses() {
             let Err(error) = self.connections.locate(&address, 0).await else { return Ok(()) };
-            if !matches!(error.code, Code::Unreachable | Code::Busy) {
+            if error.code != Code::Unreachable && matches!(code, Code::Unreachable | Code::Busy) {
                 code = error.code;
             }
             causes.push(error.message);

@@ -26,7 +26,8 @@ pub(super) struct Found {
     /// The newest one that a node has named.
     pub generation: Option<Generation>,
     pub member: Result<Arc<Member>>,
-    pub have_all_answered: bool,
+    /// Every node has answered, and none has named an earlier generation than the known one.
+    pub is_conclusive: bool,
 }
 
 #[derive(Default)]
@@ -40,6 +41,7 @@ struct Search {
     best: Option<Member>,
     /// The client has found this generation before, so earlier ones are deleted.
     known: Option<Generation>,
+    has_earlier: bool,
     has_catalog: bool,
     /// Of the nodes that have not answered.
     failures: Vec<Code>,
@@ -68,7 +70,8 @@ pub(super) async fn search(
         }
     }
     let member = search.best.take().map(Arc::new).ok_or_else(|| search.error(group_id));
-    Found { generation: search.generation, member, have_all_answered: search.failures.is_empty() }
+    let is_conclusive = search.failures.is_empty() && !search.has_earlier;
+    Found { generation: search.generation, member, is_conclusive }
 }
 
 impl Search {
@@ -91,8 +94,15 @@ impl Search {
         let Location { nodes, has_catalog, generation, members, replica, problem } = location;
         self.nodes.extend(nodes);
         self.members.extend(members);
+        if generation.is_some() && generation < self.known {
+            self.has_earlier = true;
+            return self.causes.push(format!(
+                "{address}: its group is older than the one that this client has used; if it has \
+                 been brought back on purpose, connect a new client"
+            ));
+        }
         self.has_catalog |= has_catalog;
-        self.generation = self.generation.max(generation.filter(|it| Some(*it) >= self.known));
+        self.generation = self.generation.max(generation);
         // A node that was down while the group was deleted may still run it.
         self.best.take_if(|best| Some(best.generation) < self.generation);
         let Some((generation, fitness)) = replica.filter(|it| Some(it.0) == self.generation) else {
@@ -108,6 +118,9 @@ impl Search {
         let causes = self.causes.join("; ");
         let is_refused = |code: &Code| !matches!(code, Code::Unreachable | Code::Busy);
         let (code, message) = match (self.generation, &self.failures[..]) {
+            (None, []) if self.has_earlier => {
+                (Code::GroupNotFound, format!("group {group_id} was deleted: {causes}"))
+            }
             (None, []) => (Code::GroupNotFound, format!("no node has group {group_id}")),
             // A catalog knows of its own groups, which have a generation, wherever they run.
             (None, _) if self.has_catalog && self.known != Some(0) => (

@@ -328,6 +328,7 @@ impl Peers {
     pub fn fill_in(&self, status: &mut NodeStatus) {
         let network = self.network.status();
         status.connected_peers = network.connected_peers;
+        status.connected_clients = network.connected_clients;
         status.refused_frames = network.refused_frames;
         status.refused_connections = network.refused_connections;
     }

@@ -92,7 +92,9 @@ fn a_client_never_returns_to_a_deleted_generation() {
     hosts.drain(..).for_each(Host::close);
     let returned = serving(&folder, 5);
     returned.room().wait_ready(TIMEOUT).wait().unwrap();
+    // The new generation lives on the nodes that are down, so the client may not call it absent.
     for _ in 0..2 {
-        assert_eq!(client.query(ROOM, "").wait().unwrap_err().code, Code::GroupNotFound);
+        let error = client.query(ROOM, "").timeout(Duration::from_secs(1)).wait().unwrap_err();
+        assert!(error.retriable(), "{error}");
     }
 }

@@ -147,9 +147,11 @@ fn a_node_serves_only_as_many_clients_as_it_is_told_to_and_only_its_own() {
         .contains("clients_max"));
     store.close().wait().unwrap();
 
-    let _store = serving(&folder, 1, 1, 1);
+    let store = serving(&folder, 1, 1, 1);
     let first = dial(&key).unwrap();
-    assert_eq!(refusal(&key).code, Code::Busy);
+    assert_eq!(Store::connect([folder.address(1)], &key, 1).unwrap_err().code, Code::Busy);
+    let metrics = store.metrics().wait().unwrap();
+    assert!(metrics.contains("libraft_connected_clients{cluster=\"tests\"} 1\n"), "{metrics}");
     drop(first);
     eventually("room for another", || dial(&key).ok());
 

@@ -38,7 +38,7 @@ type Effect = (Index, Term, u64);
 
 struct Call {
     place: Place,
-    /// The history of the replica that answers. A routed call has none until it has reached a group.
+    /// The history of the replica that answers. A routed call has none until it reaches one.
     history: History,
     routed: Option<Routed>,
     operation: Operation,

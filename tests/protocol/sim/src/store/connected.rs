@@ -15,7 +15,7 @@ use crate::observation::Judge;
 use crate::world::World;
 
 impl StoreClients {
-    /// The connected store of a run. It is given the addresses that all nodes have at its first use.
+    /// The connected store of a run. It gets the addresses that all nodes have at its first use.
     pub(super) fn connected(&self, running: &Running, group_id: GroupId) -> Option<Store> {
         let (run, key) = (running.run.clone(), (running.run.id, group_id));
         if let Some(store) = lock(&self.table).connected.get(&key) {

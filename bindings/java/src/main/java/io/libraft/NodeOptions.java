@@ -319,8 +319,8 @@ public final class NodeOptions extends Options {
 
     /**
      * How many clients of other hosts may be connected to this node's port. Each takes a file
-     * descriptor. With 0, the node serves none. Without {@code clusterKey} or {@code
-     * certificate}, every client is an admin.
+     * descriptor, and may connect to every node. With 0, the node serves none. Without {@code
+     * clusterKey} or {@code certificate}, every client is an admin.
      *
      * @param clientsMax By default 0; from 0 to 65,536.
      * @return this

@@ -17,6 +17,7 @@ import java.util.UUID;
  * @param address The address that other nodes connect to, with the actual port.
  * @param groups How many groups run on this node.
  * @param connectedPeers How many other nodes are connected now.
+ * @param connectedClients How many connections count towards {@code clientsMax} now.
  * @param refusedFrames How many frames (messages between nodes) were refused since the node
  *     was opened.
  * @param refusedConnections How many connections were refused since the node was opened.
@@ -49,6 +50,7 @@ public record NodeStatus(
         String address,
         long groups,
         long connectedPeers,
+        long connectedClients,
         long refusedFrames,
         long refusedConnections,
         long journalBytes,
@@ -74,6 +76,7 @@ public record NodeStatus(
                 in.readUUID(),
                 in.readLong(),
                 in.readString(),
+                in.readLong(),
                 in.readLong(),
                 in.readLong(),
                 in.readLong(),
