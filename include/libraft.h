@@ -18,8 +18,7 @@
 //   libraft_group_read_index          makes a read of the program's state linearizable
 //   libraft_group_change_membership   adds and removes members
 //   libraft_group_backup              backs up the state
-//   libraft_node_ready                says whether the node can serve
-//   libraft_node_health               lists its problems
+//   libraft_node_health               says whether the node can serve, and lists its problems
 //   libraft_node_close                stops the groups, and releases the data directory
 //   libraft_client_connect            reaches the groups from a process that is no member
 //
@@ -240,7 +239,7 @@
 #define LIBRAFT_PENDING (-1346719300)
 
 // The version of this header: 1000000 * major + 1000 * minor + patch.
-#define LIBRAFT_VERSION_NUMBER 1000
+#define LIBRAFT_VERSION_NUMBER 1000000
 
 // An argument is missing, out of range, or contradicts another.
 #define LIBRAFT_ERR_INVALID_ARGUMENT 101
@@ -262,7 +261,7 @@
 // another one. Fork before you open a node, or call exec in the child.
 #define LIBRAFT_ERR_FORKED 108
 // The address to listen on is not loopback, and connections are neither encrypted nor
-// authenticated. Set `insecure_transport` to allow this.
+// authenticated. Set `cluster_key` or `certificate`, or allow this with `insecure_transport`.
 #define LIBRAFT_ERR_INSECURE_ADDRESS 109
 // This kind of state machine, or this build of the library, does not support the operation.
 #define LIBRAFT_ERR_UNSUPPORTED 110
@@ -287,7 +286,7 @@
 // The group is still forming: some of its initial members have not connected to each other
 // yet.
 #define LIBRAFT_ERR_FORMING 207
-// There is no such group on this node. For a client, on any node.
+// There is no such group on this node. A client gets this code if no node has the group.
 #define LIBRAFT_ERR_GROUP_NOT_FOUND 301
 // The group already runs on this node.
 #define LIBRAFT_ERR_GROUP_EXISTS 302
@@ -298,9 +297,8 @@
 #define LIBRAFT_ERR_MEMBERSHIP_BUSY 304
 // The node is not a member of the group.
 #define LIBRAFT_ERR_UNKNOWN_MEMBER 305
-// The only initial member is another node, or the initial members contradict the data
-// directory. Or they name only this node, and the group has other members, or is asked to add
-// one.
+// `initial_members` contradicts the data directory, or names only another node. Or it names
+// only this node, while the group has other members or is asked to add one.
 #define LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT 306
 // This replica was removed from the group. If its node is added again, the replica resumes
 // automatically.
@@ -965,18 +963,17 @@ typedef struct libraft_initial_member {
 //   state machine. By default 32 MiB.
 // - `snapshot_entries`: An automatic snapshot is taken after this many entries. 0 means that the
 //   entry count never triggers one. By default 100,000.
-// - `snapshot_log_bytes`: An automatic snapshot is taken after this many bytes of log. The limit
-//   is at most a quarter of the journal (`segment_bytes` times `segments_max`), and less on a
-//   small disk. It comes sooner if the logs of all groups exceed the node's budget. 0 means that
-//   the size of the log never triggers one. By default 128 MiB.
+// - `snapshot_log_bytes`: An automatic snapshot is taken after this many bytes of log. It comes
+//   sooner if that is more than a quarter of the journal (`segment_bytes` times `segments_max`),
+//   if the disk is small, or if the logs of all groups together grow too large. 0 means that the
+//   size of the log never triggers one. By default 128 MiB.
 // - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
-//   slightly lagging follower needs no snapshot. Their size is limited to `snapshot_log_bytes`,
-//   and by the node's budget for logs. By default 10,000.
+//   slightly lagging follower needs no snapshot. Fewer stay if they exceed `snapshot_log_bytes`,
+//   or if the logs of all groups together grow too large. By default 10,000.
 // - `snapshot_transfer_timeout_ms`: How long the state machine or the storage may keep a snapshot
-//   transfer waiting. After that, the transfer is retried, and resumes where it stopped. A
-//   transfer that makes progress has no time limit. A snapshot into the node's own storage counts
-//   as failed while its save or `sync` has made no progress for this long. By default 10 min; from
-//   1 ms to 365 days.
+//   waiting without progress. After that, a save counts as failed, and a transfer is retried and
+//   resumes where it stopped. A snapshot that makes progress has no time limit. By default 10 min;
+//   from 1 ms to 365 days.
 // - `snapshot_restore_timeout_ms`: How long `restore_snapshot` may run without reading from the
 //   snapshot. After that, the group stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore
 //   that keeps reading has no time limit. By default 10 min; from 1 ms to 365 days.
@@ -1002,10 +999,11 @@ typedef struct libraft_initial_member {
 //   returns. 0 means never. By default 0.
 // - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
 //   the state does not change. By default 60 min; from 1 ms to 365 days.
-// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Once a newer
-//   backup has been verified, the chains are removed in which neither this option nor
-//   `retained_backup_days` keeps one. Backups of other formations of the group are never removed.
-//   If both options are 0, all backups stay. By default 0; from 0 to 100,000.
+// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Older ones
+//   are removed once a newer backup has been verified, unless `retained_backup_days` keeps them or
+//   a backup that stays builds on them. Backups from before a restore, a recovery or a deletion of
+//   the group are never removed. If both options are 0, all backups stay. By default 0; from 0 to
+//   100,000.
 // - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 //   of the most recent days that have one. By default 0; from 0 to 100,000.
 typedef const char *libraft_group_tuning;
@@ -1261,8 +1259,8 @@ typedef struct libraft_credentials {
 
 // The options of a node that are set by name: see TUNING.
 //
-// - `tick_ms`: The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks. By
-//   default 100 ms; from 1 ms to 1 min.
+// - `tick_ms`: The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks. The
+//   election timeout is `tick_ms` times `election_ticks`. By default 100 ms; from 1 ms to 1 min.
 // - `election_ticks`: How many ticks a follower waits for a heartbeat before it starts an
 //   election. The actual time is random, between this value and twice this value, so that
 //   followers do not all start elections at once. By default 10; from 2 to 100,000.
@@ -1273,29 +1271,29 @@ typedef struct libraft_credentials {
 // - `segment_bytes`: The maximum size of a journal segment. The journal holds the log of all
 //   groups, and a segment is one of its files. Segments are smaller while the log is small, and on
 //   a small disk. By default 64 MiB; from 1 MiB to 1 GiB.
-// - `segments_max`: The journal takes at most this many times `segment_bytes` on the disk. When it
-//   is full, the library moves the entries that are still needed from the oldest segment to the
-//   checkpoint store, and reuses the segment. A burst of more than a quarter of a segment may
-//   exceed the limit until that is done. By default 8; from 2 to 4,096.
-// - `free_bytes_min`: How much free space the journal leaves on its disk when it grows; with the
-//   default segments, at least 40 MiB. The log also allocates a reserve of about 60 MiB. When
-//   space runs out, proposals fail with LIBRAFT_ERR_NO_SPACE. The disk must have at least 256 MiB.
-//   By default 64 MiB.
+// - `segments_max`: The journal takes at most this many times `segment_bytes` on the disk, except
+//   briefly after a large burst. When it is full, the library moves the entries that are still
+//   needed from the oldest segment to the checkpoint store, and reuses the segment. By default 8;
+//   from 2 to 4,096.
+// - `free_bytes_min`: How much free space the journal leaves on its disk when it grows. When space
+//   runs out, proposals fail with LIBRAFT_ERR_NO_SPACE. With the default segments, a value below
+//   40 MiB counts as 40 MiB. The log also allocates a reserve of about 60 MiB, and the disk must
+//   have at least 256 MiB. By default 64 MiB.
 // - `snapshot_send_bytes_per_second`: How many bytes of snapshots per second this node may send,
 //   to all members together. 0 means no limit. By default 0.
 // - `snapshot_receive_bytes_per_second`: How many bytes of snapshots per second this node may
 //   receive. 0 means no limit. By default 0.
 // - `snapshot_transfers_max`: How many snapshots this node sends at a time, and how many it
-//   receives. Each takes a thread and up to 64 MiB, and each that an on-disk state machine sends
-//   holds a view of its state. One peer gets at most half of them, or three quarters for groups
-//   that need it for their quorum. By default 8; from 1 to 256.
-// - `memory_bytes_max`: The limit on the entry caches, pending proposals and unapplied entries of
-//   all groups together. A quarter is for this node's pending proposals, and a thirty-second for
-//   caches. A group may hold half of what the others leave, within its own limits, so a busy one
-//   does not starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
-// - `clients_max`: How many clients of other hosts may be connected to this node's port. Each
-//   takes a file descriptor, and may connect to every node. With 0, the node serves none. Without
-//   `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to 65,536.
+//   receives. Each transfer takes a thread and up to 64 MiB of memory. A single peer gets only a
+//   share of them. By default 8; from 1 to 256.
+// - `memory_bytes_max`: The limit on the memory for the entry caches, pending proposals and
+//   unapplied entries of all groups together. A quarter of it is for this node's pending
+//   proposals. Each group gets only a share, so a busy group does not starve a quiet one. The
+//   memory of the state machines does not count. By default 2 GiB; from 1 MiB to 1,024 TiB.
+// - `clients_max`: How many remote clients may be connected to this node's port at a time. With 0,
+//   the node serves none. Each client takes a file descriptor, and may connect to every node.
+//   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
+//   65,536.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
@@ -1534,7 +1532,8 @@ int32_t libraft_client_close(struct libraft_client *client, const struct libraft
 // nodes whose connections are plain.
 //
 // Blocks until a node has answered, for about 10 seconds at most. Fails with
-// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED; with
+// LIBRAFT_ERR_BUSY if the nodes have "clients_max" clients.
 int32_t libraft_client_connect(const char *addresses, const char *client_key,
                                struct libraft_client **client, struct libraft_error **error);
 
@@ -1654,10 +1653,6 @@ void libraft_group_free(struct libraft_group *group);
 int32_t libraft_group_get_status(struct libraft_group *group,
                                  const struct libraft_group_status **group_status,
                                  struct libraft_error **error);
-
-// The id of the group.
-int32_t libraft_group_id(struct libraft_group *group, uint64_t *number,
-                         struct libraft_error **error);
 
 // The members of the group, as far as this node knows them. Free `*members` with libraft_free.
 int32_t libraft_group_members(struct libraft_group *group,
@@ -1832,10 +1827,6 @@ int32_t libraft_node_metrics(struct libraft_node *node, const char **text,
 // LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_INSECURE_ADDRESS, or an error of the disk.
 int32_t libraft_node_open(const struct libraft_node_options *options, struct libraft_node **node,
                           struct libraft_error **error);
-
-// Whether the node can serve in all of its groups. Use it as the probe for traffic, and wait
-// for it in a rolling restart. libraft_node_health says why it is false.
-int32_t libraft_node_ready(struct libraft_node *node, int32_t *flag, struct libraft_error **error);
 
 // Replaces the cluster keys or the certificate while the node runs, without an election. Nodes
 // that are no longer accepted are disconnected. The node must have been opened with credentials.

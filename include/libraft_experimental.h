@@ -371,7 +371,7 @@ int32_t libraft_checkpoint_store_open(const struct libraft_checkpoint_callbacks 
 
 // Creates a connector, which opens a node's connections to other nodes: for example through a
 // proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
-// them. See libraft_node_accept for the other end, and `docs/connections.md`. Pass it in
+// them. See libraft_node_accept for the other end, and `docs/guides/connections.md`. Pass it in
 // `extensions` of libraft_node_options, together with `credentials`.
 int32_t libraft_connector_open(libraft_connect_callback callback, void *user_data,
                                libraft_destroy_callback destroy, libraft_extension **connector,

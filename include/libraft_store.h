@@ -58,10 +58,10 @@
 //
 // FORK
 //
-// The handle from libraft_store_open or libraft_store_attach stays valid in a forked child, which
-// connects to the node at its first call. The child inherits no call, watch, lease or queue, and
-// nothing that it closes or frees affects the parent. It can take over the node only if its parent
-// has never run one.
+// The handle from libraft_store_open, libraft_store_attach or libraft_store_connect stays valid in
+// a forked child, which connects to the node at its first call. The child inherits no call, watch,
+// lease or queue, and nothing that it closes or frees affects the parent. It can take over the node
+// only if its parent has never run one.
 
 #ifndef LIBRAFT_STORE_H
 #define LIBRAFT_STORE_H
@@ -553,7 +553,8 @@ int32_t libraft_store_compare_and_set(struct libraft_store *store, const void *k
 // of a file that has it; NULL for nodes whose connections are plain.
 //
 // Blocks until a member has answered. Fails with LIBRAFT_ERR_UNREACHABLE,
-// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED, LIBRAFT_ERR_HANDSHAKE_REFUSED or
+// LIBRAFT_ERR_BUSY.
 int32_t libraft_store_connect(const char *addresses, const char *client_key, uint64_t group_id,
                               struct libraft_store **store, libraft_error **error);
 
@@ -665,11 +666,6 @@ int32_t libraft_store_range(struct libraft_store *store,
                             const struct libraft_store_range_options *options,
                             const libraft_call_options *how, libraft_call **call,
                             libraft_error **error);
-
-// Whether the store's node can serve, from whichever process runs it. Use it as the probe for
-// traffic. libraft_store_health says why it is false. Result: libraft_call_get_flag.
-int32_t libraft_store_ready(struct libraft_store *store, const libraft_call_options *how,
-                            libraft_call **call, libraft_error **error);
 
 // Renews a lease for a holder elsewhere, such as a client of this program. Returns its TTL.
 // Fails with LIBRAFT_ERR_LEASE_LOST if it has ended. Result: libraft_call_get_number, in

@@ -1,5 +1,5 @@
-# Three members of examples/c/kv.c on Kubernetes 1.31 or newer. docs/operations.md explains this
-# file, under "Deploy". The image needs kv, raftctl, sh, sleep and timeout in its PATH.
+# Three members of examples/c/kv.c on Kubernetes 1.31 or newer. docs/operations/deployment.md
+# explains this file. The image needs kv, raftctl, sh, sleep and timeout in its PATH.
 #
 #   kubectl create secret generic kv --from-literal=cluster-key="$(raftctl cluster-key)"
 #   kubectl apply -f kubernetes.yml
@@ -45,7 +45,7 @@ metadata:
   name: kv
 spec:
   serviceName: kv
-  # Scaling does not change the members of the group: see "Change the members".
+  # Scaling does not change the members of the group: see docs/operations/members.md.
   replicas: 3
   # The ordinal is the node id, which cannot be 0.
   ordinals: {start: 1}
@@ -80,7 +80,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kv
-          image: kv:0.1.0
+          image: kv:1.0.0-rc.1
           # No shell in between, so that kv receives SIGTERM.
           command: [kv]
           args: [

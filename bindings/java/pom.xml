@@ -6,7 +6,7 @@
 
   <groupId>io.libraft</groupId>
   <artifactId>libraft</artifactId>
-  <version>0.1.0</version>
+  <version>1.0.0-rc.1</version>
 
   <name>libraft</name>
   <description>Makes a Java program a member of a Raft cluster</description>

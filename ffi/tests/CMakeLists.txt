@@ -3,6 +3,7 @@
 #   threads    those C tests that also run under ThreadSanitizer
 #   process    forks and crashes, which valgrind would report
 #   manual     the programs of the manuals
+#   frozen     C tests that are compiled with the headers of version 1.0
 #   checks     that the tests cover the interface, and that a sanitizer finds an injected defect
 #   long       memory use, and RocksDB
 
@@ -135,6 +136,15 @@ extract_program(header.c include/libraft.h [[/A COMPLETE PROGRAM/,/ LINKING$/s|^
 add_manual_program(c-header header.c "the sum is 5\n.*the sum is 10")
 add_manual_program(c-hello "${hello}/hello.c" "${counts_runs}")
 add_manual_program(c-hello-store "${hello}/store.c" "${counts_runs}")
+
+# The include guards of the frozen headers hide the current ones. A test of a later function belongs
+# under `#if LIBRAFT_VERSION_NUMBER`.
+set(frozen "${PROJECT_SOURCE_DIR}/tests/frozen/1.0")
+foreach(name calls client events machine queue records snapshot storage store)
+  add_test_program(c-frozen-${name} frozen ${name}.c)
+  target_compile_options(c-frozen-${name} PRIVATE -include "${frozen}/libraft_store.h")
+  target_compile_definitions(c-frozen-${name} PRIVATE _GNU_SOURCE)
+endforeach()
 
 # This prints what is missing.
 add_test(NAME every-function-is-called COMMAND sh -ec [[

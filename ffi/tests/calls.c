@@ -125,13 +125,19 @@ static void an_on_disk_state_machine_that_reports_no_index_is_refused(void) {
   close_world(&w);
 }
 
+static int is_ready(libraft_node *node) {
+  const libraft_health *health = NULL;
+  OK(libraft_node_health(node, &health, &failure));
+  int ready = health->ready;
+  libraft_free(health);
+  return ready;
+}
+
 static void a_node_that_waits_to_be_added_is_not_ready_and_its_calls_name_the_problem(void) {
   world w = open_world();
-  int32_t ready = 0;
-  for (time_t begun = time(NULL); !ready;) {
+  for (time_t begun = time(NULL); !is_ready(w.node);) {
     CHECK(time(NULL) - begun < 60);
     OK(libraft_group_read_index(w.group, NULL, NULL, &failure));
-    OK(libraft_node_ready(w.node, &ready, &failure));
   }
 
   memory *m = memory_new();
@@ -148,8 +154,7 @@ static void a_node_that_waits_to_be_added_is_not_ready_and_its_calls_name_the_pr
     kind = libraft_error_problem_kind(error);
     libraft_error_free(error);
   }
-  OK(libraft_node_ready(w.node, &ready, &failure));
-  CHECK(!ready);
+  CHECK(!is_ready(w.node));
   OK(libraft_group_stop(waiting, NULL, NULL, &failure));
   libraft_group_free(waiting);
   close_world(&w);

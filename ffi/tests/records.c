@@ -57,19 +57,17 @@ static void a_node_and_its_group_describe_themselves(void) {
   const libraft_node_status *node = NULL;
   const libraft_member *const *members = NULL;
   const uint64_t *ids = NULL;
-  uint64_t id = 0;
   size_t count = 0;
   OK(libraft_node_get_status(w.node, &node, &failure));
   OK(libraft_group_members(w.group, &members, &count, &failure));
   CHECK(node->size == sizeof *node && node->drained && node->failure == NULL);
   CHECK(count == 1 && strcmp(members[0]->incarnation, node->incarnation) == 0);
   OK(libraft_node_groups(w.node, &ids, &count, &failure));
-  OK(libraft_group_id(w.group, &id, &failure));
-  CHECK(count == 1 && ids[0] == 7 && id == 7);
+  CHECK(count == 1 && ids[0] == 7);
   libraft_free(node);
   libraft_free(members);
   libraft_free(ids);
-  libraft_free(&id); /* ignored */
+  libraft_free(&count); /* ignored */
 
   const char *text = NULL;
   OK(libraft_node_metrics(w.node, &text, &failure));
@@ -117,8 +115,9 @@ static void a_backup_is_found_restored_and_removed(void) {
 static void the_versions_agree(void) {
   int major = 0, minor = 0, patch = 0;
   CHECK(sscanf(libraft_version(), "%d.%d.%d", &major, &minor, &patch) == 3);
-  CHECK_EQ(1000000 * major + 1000 * minor + patch, LIBRAFT_VERSION_NUMBER);
-  CHECK_EQ(libraft_version_number(), LIBRAFT_VERSION_NUMBER);
+  CHECK_EQ(1000000 * major + 1000 * minor + patch, libraft_version_number());
+  /* A frozen header is older than the library. */
+  CHECK(libraft_version_number() >= LIBRAFT_VERSION_NUMBER);
 }
 
 int main(void) {

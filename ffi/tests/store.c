@@ -31,8 +31,7 @@ static void each_result_has_its_getter(void) {
   CHECK(status->limits->history_ms == 0 && status->limits->quota_bytes == 1 << 30);
   GET(get_health, &health, libraft_store_health, store);
   CHECK_EQ(health->healthy, health->problems_count == 0);
-  GET(get_flag, &flag, libraft_store_ready, store);
-  CHECK(flag);
+  CHECK(health->ready);
   GET(get_text, &metrics, libraft_store_metrics, store);
   CHECK(strstr(metrics, "libraft_store_revision") != NULL);
   close_store(store);

@@ -44,7 +44,8 @@ class GroupFactory : public detail::Interface {
 
 /// A handle to the catalog of a cluster. The catalog is a group that every node runs. It records
 /// which other groups exist, and which nodes have their replicas. It runs until its group is
-/// stopped or the node is closed, also after this handle is destroyed. docs/groups.md is the guide.
+/// stopped or the node is closed, also after this handle is destroyed. docs/guides/groups.md is the
+/// guide.
 ///
 /// Any node can make any call, if a majority of the catalog's voters runs. By default a call times
 /// out only if it makes no progress for `proposal_timeout`. After an error with an unknown outcome,

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 #ifndef LIBRAFT_CODE_HPP
 #define LIBRAFT_CODE_HPP
@@ -31,7 +31,7 @@ enum class Code : std::int32_t {
   /// another one. Fork before you open a node, or call exec in the child.
   forked = LIBRAFT_ERR_FORKED,
   /// The address to listen on is not loopback, and connections are neither encrypted nor
-  /// authenticated. Set `insecure_transport` to allow this.
+  /// authenticated. Set `cluster_key` or `certificate`, or allow this with `insecure_transport`.
   insecure_address = LIBRAFT_ERR_INSECURE_ADDRESS,
   /// This kind of state machine, or this build of the library, does not support the operation.
   unsupported = LIBRAFT_ERR_UNSUPPORTED,
@@ -55,7 +55,7 @@ enum class Code : std::int32_t {
   outcome_lost = LIBRAFT_ERR_OUTCOME_LOST,
   /// The group is still forming: some of its initial members have not connected to each other yet.
   forming = LIBRAFT_ERR_FORMING,
-  /// There is no such group on this node. For a client, on any node.
+  /// There is no such group on this node. A client gets this code if no node has the group.
   group_not_found = LIBRAFT_ERR_GROUP_NOT_FOUND,
   /// The group already runs on this node.
   group_exists = LIBRAFT_ERR_GROUP_EXISTS,
@@ -66,8 +66,8 @@ enum class Code : std::int32_t {
   membership_busy = LIBRAFT_ERR_MEMBERSHIP_BUSY,
   /// The node is not a member of the group.
   unknown_member = LIBRAFT_ERR_UNKNOWN_MEMBER,
-  /// The only initial member is another node, or the initial members contradict the data directory.
-  /// Or they name only this node, and the group has other members, or is asked to add one.
+  /// `initial_members` contradicts the data directory, or names only another node. Or it names only
+  /// this node, while the group has other members or is asked to add one.
   initial_members_conflict = LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT,
   /// This replica was removed from the group. If its node is added again, the replica resumes
   /// automatically.

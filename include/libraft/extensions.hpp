@@ -120,7 +120,7 @@ inline Result<Extension> make_extension(std::shared_ptr<CheckpointStore> store) 
 /// listens.
 ///
 /// The library runs TLS and its handshake over the socket, so the node must have a key or a
-/// certificate. See docs/connections.md.
+/// certificate. See docs/guides/connections.md.
 class Connector : public detail::Interface {
  public:
   /// Returns the descriptor of a connected TCP or Unix stream socket that leads to the node

@@ -110,7 +110,11 @@ class Node : public detail::Handle<libraft_node, detail::close_node> {
   }
 
   /// Whether the node can serve in all of its groups. Use it as the probe for traffic.
-  Result<bool> ready() const { return detail::fetched<bool>(libraft_node_ready, handle()); }
+  Result<bool> ready() const {
+    const Result<Health> found = health();
+    if (!found) return found.error();
+    return found.value().ready;
+  }
 
   /// The problems of the node, and whether its groups remain available without it.
   Result<Health> health() const { return detail::fetched<Health>(libraft_node_health, handle()); }

@@ -18,7 +18,7 @@ struct MachineCallbacks;
 ///
 /// It may outlive its group and its node: until it is answered, it keeps the state machine. If it
 /// fails for an on-disk state machine, this process cannot start the group again: see
-/// docs/calls.md.
+/// docs/concepts/callbacks.md.
 template <typename Kind>
 class Later final : public Kind {
  public:

@@ -21,6 +21,13 @@ inline void close_store(libraft_store *store) {
   libraft_store_free(store);
 }
 
+inline int32_t get_ready(libraft_call *call, int32_t *ready, libraft_error **error) {
+  const libraft_health *health = nullptr;
+  const int32_t code = libraft_call_get_health(call, &health, error);
+  if (code == LIBRAFT_OK) *ready = health->ready;
+  return code;
+}
+
 }  // namespace detail
 
 /// A replicated key-value store, with revisions, transactions, watches, leases and locks.
@@ -248,7 +255,7 @@ class Store : public detail::Handle<libraft_store, detail::close_store> {
 
   /// Node::ready, from whichever process runs the node.
   Call<bool> ready(How<bool> how = {}) const {
-    return call<libraft_call_get_flag>(how, libraft_store_ready);
+    return call<detail::get_ready>(how, libraft_store_health);
   }
 
   /// Node::health, from whichever process runs the node.

@@ -18,7 +18,8 @@ pub struct libraft_client;
 /// nodes whose connections are plain.
 ///
 /// Blocks until a node has answered, for about 10 seconds at most. Fails with
-/// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+/// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED; with
+/// LIBRAFT_ERR_BUSY if the nodes have "clients_max" clients.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_client_connect(
     addresses: *const c_char,

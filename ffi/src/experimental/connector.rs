@@ -41,7 +41,7 @@ pub type libraft_connect_callback = Option<
 
 /// Creates a connector, which opens a node's connections to other nodes: for example through a
 /// proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
-/// them. See libraft_node_accept for the other end, and `docs/connections.md`. Pass it in
+/// them. See libraft_node_accept for the other end, and `docs/guides/connections.md`. Pass it in
 /// `extensions` of libraft_node_options, together with `credentials`.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_connector_open(

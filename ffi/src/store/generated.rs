@@ -1,4 +1,4 @@
-//! Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+//! Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 use std::ffi::*;
 
@@ -1118,24 +1118,6 @@ pub unsafe extern "C" fn libraft_call_get_store_status(
             })?;
             store_status.set(value);
             Ok(())
-        })
-    }
-}
-
-/// Whether the store's node can serve, from whichever process runs it. Use it as the probe for
-/// traffic. libraft_store_health says why it is false. Result: libraft_call_get_flag.
-#[no_mangle]
-pub unsafe extern "C" fn libraft_store_ready(
-    store: *mut libraft_store,
-    how: *const libraft_call_options,
-    call: *mut *mut libraft_call,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            let store = registry::get(store)?;
-            submit::call(store.ready(), how, call)
         })
     }
 }

@@ -78,7 +78,8 @@ pub unsafe extern "C" fn libraft_store_attach(
 /// of a file that has it; NULL for nodes whose connections are plain.
 ///
 /// Blocks until a member has answered. Fails with LIBRAFT_ERR_UNREACHABLE,
-/// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED.
+/// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED, LIBRAFT_ERR_HANDSHAKE_REFUSED or
+/// LIBRAFT_ERR_BUSY.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_store_connect(
     addresses: *const c_char,

@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.13)
 project(consumer C CXX)
 set(CMAKE_CXX_STANDARD 17)
-find_package(libraft 0.1 REQUIRED)
+find_package(libraft 1.0 REQUIRED)
 add_executable(hello-shared hello.c)
 target_link_libraries(hello-shared PRIVATE libraft::libraft)
 add_executable(hello-static hello.c)

@@ -1,5 +1,5 @@
-//! A client that sends any bytes, and reads only when it is told to. `docs/format.md` has its
-//! frames. `core/tests/client_limits.rs` uses it too.
+//! A client that sends any bytes, and reads only when it is told to. `docs/internals/formats.md`
+//! has its frames. `core/tests/client_limits.rs` uses it too.
 
 // Neither program uses all of it.
 #![allow(dead_code)]

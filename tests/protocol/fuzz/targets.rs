@@ -15,7 +15,8 @@ use libraft::wire::handshake::{decode_answer, HANDSHAKE_BYTES_MAX};
 use libraft::wire::{
     message, FrameKind, FrameReader, Hello, Intent, PartReader, PeerInfo, Welcome,
 };
-use libraft::{generate_cluster_key, Credentials};
+use libraft::{generate_cluster_key, Code, Credentials};
+use raft::eraftpb::{Entry, Message, MessageType};
 
 #[path = "clients.rs"]
 mod clients;
@@ -162,7 +163,22 @@ fn message_seeds() -> Vec<Vec<u8>> {
             previous: 0,
             proposals: vec![vec![7; 100].into(), vec![8; 5000].into()],
         },
+        PeerMessage::Raft(raft_message(MessageType::MsgAppend)),
+        PeerMessage::Raft(raft_message(MessageType::MsgAppendResponse)),
+        PeerMessage::Raft(raft_message(MessageType::MsgRequestVote)),
         PeerMessage::Read { boot: 1, sequence: 2 },
+        PeerMessage::ReadIndex { boot: 1, sequence: 2, index: 3 },
+        PeerMessage::ReadRefused { boot: 1, sequence: 2, code: Code::NoLeader },
+        PeerMessage::ProposeRefused { boot: 1, sequences: 2..=3, code: Code::Busy },
+        PeerMessage::HeartbeatResponse {
+            term: 3,
+            read_context: "r".into(),
+            report: Box::default(),
+        },
+        PeerMessage::Offer { term: 3, is_requested: true },
+        PeerMessage::StateWanted { index: 9 },
+        PeerMessage::NoState,
+        PeerMessage::Introduction { text: "text".to_string(), machine_version: 4 },
         PeerMessage::Heartbeat {
             term: 3,
             commit: 9,
@@ -191,6 +207,17 @@ fn message_seeds() -> Vec<Vec<u8>> {
         frame.flat().into_owned()
     });
     encoded.collect()
+}
+
+fn raft_message(kind: MessageType) -> Message {
+    let mut message = Message { term: 3, log_term: 2, index: 9, commit: 8, ..Message::default() };
+    (message.from, message.to) = (1, 2);
+    message.set_msg_type(kind);
+    if kind == MessageType::MsgAppend {
+        let entry = Entry { term: 3, index: 10, data: "data".into(), ..Entry::default() };
+        message.set_entries(vec![entry].into());
+    }
+    message
 }
 
 fn parts(bytes: &[u8]) {

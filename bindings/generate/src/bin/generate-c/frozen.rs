@@ -90,7 +90,6 @@ pub const FUNCTIONS: &[(&str, &str)] = &[
     ("Node.start_store", "store_start"),
     ("Node.status", "node_get_status"),
     ("Group.events", "group_set_event_callback"),
-    ("Group.group_id", "group_id"),
     ("Group.status", "group_get_status"),
     ("Events.close", "group_set_event_callback"),
     ("Store.close", "store_close"),
@@ -110,5 +109,5 @@ pub const FUNCTIONS: &[(&str, &str)] = &[
     ("Client.close", "client_close"),
 ];
 
-/// The classes that C lacks.
-pub const OMITTED: &[&str] = &["Cluster"];
+/// The classes that C lacks, and the calls whose result is a field of another call's.
+pub const OMITTED: &[&str] = &["Cluster", "Group.group_id", "Node.ready", "Store.ready"];

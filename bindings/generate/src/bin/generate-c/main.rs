@@ -73,6 +73,7 @@ fn calls(interface: &Interface, part: Part) -> impl Iterator<Item = &Call> {
     });
     let functions = interface.functions.iter().filter(move |_| part == Part::Core);
     let all = functions.chain(classes.flat_map(|class| &class.calls));
+    let all = all.filter(|call| !frozen::OMITTED.contains(&call.key().as_str()));
     all.filter(|call| !call.is_hidden || lookup(frozen::FUNCTIONS, &call.key()).is_ok())
 }
 

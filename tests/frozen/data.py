@@ -1,0 +1,178 @@
+"""Checks that this build opens the data directories and restores the backups of earlier releases.
+
+data.py check            each tests/frozen/*/data.tar.gz
+data.py write VERSION    writes that file with this build, when a release is frozen
+"""
+
+import shutil
+import sys
+import tarfile
+from pathlib import Path
+
+import libraft
+from libraft.sqlite import Database, SqliteStateMachine
+
+FROZEN = Path(__file__).resolve().parent
+WORK = FROZEN.parents[1] / "target/frozen"
+ALONE = {1: "127.0.0.1:0"}
+LIST, STORE, BANK, CATALOG, TENANT = 1, 2, 3, 4, 70
+YEAR_S = 365 * 86_400
+# The large entries push the first ones out of the journal, into sled and its value files.
+BEFORE_SNAPSHOT = [b"first", b"second"]
+AFTER_SNAPSHOT = [b"third", *(bytes([number]) * 200_000 for number in range(20)), b"last"]
+
+
+class List(libraft.StateMachine):
+    def __init__(self):
+        self.items = []
+
+    def apply(self, entries):
+        self.items += [bytes(entry.data) for entry in entries]
+
+    def save_snapshot(self, writer):
+        writer.write(b" ".join(self.items))
+
+    def restore_snapshot(self, reader):
+        self.items = reader.read().split()
+
+
+class Bank(SqliteStateMachine):
+    schema = "CREATE TABLE payments(cents INTEGER)"
+
+    def execute(self, connection, command):
+        connection.execute("INSERT INTO payments VALUES (?)", [command])
+
+
+class Program(libraft.GroupFactory):
+    """One node with a group of each kind."""
+
+    def __init__(self, folder, **options):
+        self.node = libraft.Node.open(
+            cluster="frozen",
+            node_id=1,
+            directory=folder / "raft",
+            segment_bytes=1 << 20,
+            segments_max=2,
+            cluster_key=(folder.parent / "keys/cluster").read_text(),
+            clients_max=1,
+        )
+        options |= {"initial_members": ALONE, "snapshot_log_bytes": 0}
+        self.list, self.tenant, bank = List(), List(), Bank(folder / "bank.db")
+        self.group = self.node.start_group(LIST, self.list, **options)
+        self.store = self.node.start_store(STORE, **options)
+        self.bank = Database(self.node.start_group(BANK, bank, **options), bank)
+
+    def start_catalog(self):
+        return self.node.start_catalog(CATALOG, self, initial_members=ALONE)
+
+    def start(self, group):
+        return self.tenant
+
+    def delete(self, group_id):
+        raise AssertionError("no group was deleted")
+
+
+def write(version):
+    folder = fresh(WORK / "written")
+    key = libraft.generate_cluster_key()
+    (folder / "keys/cluster").write_text(key)
+    client_key = libraft.generate_client_key(key, "frozen", "web", "write", 100 * YEAR_S)
+    (folder / "keys/client").write_text(client_key)
+    program = Program(folder / "node")
+    with program.node as node:
+        program.group.propose(BEFORE_SNAPSHOT[0]).result()
+        program.group.backup(archive(folder)).result()
+        program.group.propose(BEFORE_SNAPSHOT[1]).result()
+        program.group.take_snapshot().result()
+
+        store = program.store
+        store.put("color", "red")
+        store.put("color", "blue")
+        store.put("leased", "yes", lease=store.lease(ttl=YEAR_S))
+        store.increment("counter", idempotency_key="once")
+        program.bank.propose(300)
+        for group_id in (LIST, STORE, BANK):
+            node.group(group_id).backup(archive(folder)).result()
+
+        store.put("after", "the backup")
+        program.bank.propose(25)
+        program.start_catalog().create_group(TENANT, [1], data=b"tenant").result()
+        node.group(TENANT).propose(b"rent").result()
+        for data in AFTER_SNAPSHOT:
+            program.group.propose(data).result()
+
+    def anonymous(member):
+        member.uid = member.gid = 0
+        member.uname = member.gname = ""
+        return member
+
+    # The reserve has no content, and a node creates it again.
+    (folder / "node/raft/log/reserve").unlink()
+    with tarfile.open(FROZEN / version / "data.tar.gz", "w:gz") as packed:
+        for name in ("node", "archive", "keys"):
+            packed.add(folder / name, name, filter=anonymous)
+
+
+def check_directory(folder):
+    program = Program(folder / "node")
+    with program.node as node:
+        check_state(program, BEFORE_SNAPSHOT + AFTER_SNAPSHOT, [(300,), (25,)])
+        assert program.store.get("after").text == "the backup"
+        assert program.store.get("leased").lease in program.store.leases()
+        catalog = program.start_catalog()
+        catalog.wait_ready(timeout=60).result()
+        assert [(it.group_id, it.data) for it in catalog.list_groups().result()] == [
+            (TENANT, b"tenant")
+        ]
+        with libraft.Client.connect([node.status().address], str(folder / "keys/client")) as client:
+            client.propose(TENANT, b"more", timeout=60)
+        assert program.tenant.items == [b"rent", b"more"]
+
+
+def check_backups(folder):
+    program = Program(folder / "restored", restore_from=archive(folder))
+    with program.node:
+        check_state(program, BEFORE_SNAPSHOT, [(300,)])
+        assert program.store.get("after") is None
+
+
+def check_state(program, items, payments):
+    program.group.propose(b"new").result()
+    assert program.list.items == [*items, b"new"]
+    with program.bank.read() as connection:
+        assert connection.execute("SELECT * FROM payments").fetchall() == payments
+    assert program.store.get("color").text == "blue"
+    assert program.store.get("color").version == 2
+    assert program.store.increment("counter") == 2
+
+
+def archive(folder):
+    return libraft.DirectoryStorage(folder / "archive")
+
+
+def fresh(folder):
+    shutil.rmtree(folder, ignore_errors=True)
+    for name in ("node", "restored", "archive", "keys"):
+        (folder / name).mkdir(parents=True)
+    return folder
+
+
+def check():
+    releases = sorted(FROZEN.glob("*/data.tar.gz"))
+    for path in releases:
+        folder = fresh(WORK / path.parent.name)
+        with tarfile.open(path) as packed:
+            packed.extractall(folder)
+        check_directory(folder)
+        check_backups(folder)
+    print(f"{2 * len(releases)} passed")
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["check"]:
+            check()
+        case ["write", version]:
+            write(version)
+        case _:
+            sys.exit(__doc__)
