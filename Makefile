@@ -38,7 +38,7 @@ example      = $(CC) $(CFLAGS) -std=c11 -Wall -Wextra -pedantic -Werror -Iinclud
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv sql \
         bench bench-instructions bench-compare bench-groups bench-snapshots bench-languages \
-        generate dist install clean
+        generate docs docs-pages dist install clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z%-]*\):.*## /\1|/p' Makefile | awk -F'|' '{printf "  make %-18s %s\n", $$1, $$2}'
@@ -141,14 +141,22 @@ bench-languages: ## the throughput of every language, compared with Rust: ARGS="
 	@.ci/setup conformance
 	@$(CONFORMANCE) bench
 
-generate: ## write all generated files: see docs/interface.md
+generate: ## write all generated files: see docs/internals/interface.md
 	@.ci/setup generate
-	for language in shared c cpp python node java; do \
+	for language in shared c cpp python node java reference; do \
 	    $(CARGO) run --locked --quiet -p libraft-generate --bin generate-$$language || exit; done
+	REFERENCE=rewrite $(CARGO) test --locked --quiet -p raftctl --lib --test groups reference::
 	ffi/generate-headers
-	ffi/check-abi --accept
-	.ci/check-readme --write
+	.ci/check-programs --write
 	.ci/third-party-licenses
+
+docs: docs-pages ## the manual as a site, with the API references: open target/site/index.html
+	@.ci/setup docs
+	docs/site/api
+
+docs-pages: ## only the pages of the site; fails if a link is broken
+	@.ci/setup docs-pages
+	target/venv/bin/python -B docs/site/pages
 
 dist: ## the packages of all platforms, in target/packages; or of one: TARGET=aarch64-apple-darwin
 	.ci/dist/make $(PROFILE) $(TARGET)

@@ -23,24 +23,28 @@ tests:
           - exp_labels: {cluster: c, severity: critical, group: "1", instance: a}
             exp_annotations:
               summary: "[c] Group 1 has no leader that a knows of: nobody can write."
+              runbook: docs/runbooks/no-leader.md
       - eval_time: 2m
         alertname: LibraftNoFailureTolerated
         exp_alerts:
           - exp_labels: {cluster: c, severity: critical, group: "1", instance: a}
             exp_annotations:
               summary: "[c] Group 1 stops if one more member fails: a voter is down, cut off, behind, or has a bad disk."
+              runbook: docs/runbooks/member-is-down.md
       - eval_time: 2m
         alertname: LibraftDiskAlmostFull
         exp_alerts:
           - exp_labels: {cluster: c, severity: critical, instance: a}
             exp_annotations:
               summary: "[c] The disk of a is almost full. Soon it refuses entries."
+              runbook: docs/runbooks/disk-is-full.md
       - eval_time: 2m
         alertname: LibraftCertificateExpires
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, instance: a}
             exp_annotations:
               summary: "[c] The certificate of a expires in less than 14 days. Replace it while the node runs."
+              runbook: docs/operations/security.md
   - interval: 15s
     input_series:
       - {series: 'libraft_failed{cluster="c",instance="a"}', values: '0 1x60'}
@@ -67,12 +71,14 @@ tests:
           - exp_labels: {cluster: c, severity: critical, instance: a}
             exp_annotations:
               summary: "[c] a is out of service, for example because its disk failed. Its log says why."
+              runbook: docs/runbooks/node-has-failed.md
       - eval_time: 1m
         alertname: LibraftGroupFailed
         exp_alerts:
           - exp_labels: {cluster: c, severity: critical, group: "1", instance: a}
             exp_annotations:
               summary: "[c] Group 1 is out of service on a. Its status and log say why."
+              runbook: docs/runbooks/state-machine-fails.md
       - {eval_time: 4m, alertname: LibraftGroupWarning, exp_alerts: []}
       - eval_time: 6m
         alertname: LibraftGroupWarning
@@ -80,24 +86,28 @@ tests:
           - exp_labels: {cluster: c, severity: warning, group: "1", instance: a}
             exp_annotations:
               summary: "[c] Something keeps group 1 on a from working normally. Its status says what."
+              runbook: docs/runbooks/README.md
       - eval_time: 14m
         alertname: LibraftLeaderChangesOften
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, group: "1", instance: a}
             exp_annotations:
               summary: "[c] Group 1 changes its leader again and again: look at the disks and the network."
+              runbook: docs/runbooks/no-leader.md
       - eval_time: 12m
         alertname: LibraftMemberLags
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, group: "1", peer: "3", instance: a}
             exp_annotations:
               summary: "[c] Member 3 of group 1 lacks 20000 entries, and does not catch up."
+              runbook: docs/runbooks/member-lags.md
       - eval_time: 12m
         alertname: LibraftDiskSlow
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, instance: a}
             exp_annotations:
               summary: "[c] One write in a hundred takes more than 100 ms on the disk of a."
+              runbook: docs/runbooks/disk-is-slow.md
   - interval: 15s
     input_series:
       # The disk of a hangs from the second minute on. That of b stalls once.
@@ -112,6 +122,7 @@ tests:
           - exp_labels: {cluster: c, severity: critical, instance: a}
             exp_annotations:
               summary: "[c] The disk of a does not answer."
+              runbook: docs/runbooks/disk-is-slow.md
       # A sync that never ends is never counted as slow.
       - {eval_time: 12m, alertname: LibraftDiskSlow, exp_alerts: []}
   - interval: 1m
@@ -130,12 +141,14 @@ tests:
           - exp_labels: {cluster: c, severity: critical, instance: a}
             exp_annotations:
               summary: "[c] a does not serve. `raftctl ready` says why."
+              runbook: docs/runbooks/README.md
       - eval_time: 17m
         alertname: LibraftNodeNotHealthy
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, instance: c}
             exp_annotations:
               summary: "[c] c serves, but needs attention. `raftctl health` says why."
+              runbook: docs/runbooks/README.md
   - interval: 1m
     input_series:
       # The backups of group 1 have stopped. Group 2 misses one.
@@ -151,6 +164,7 @@ tests:
           - exp_labels: {cluster: c, severity: critical, group: "1", instance: a}
             exp_annotations:
               summary: "[c] The last good backup of group 1 is more than two intervals old. Its status on a says why."
+              runbook: docs/runbooks/backups-fail.md
   - interval: 1m
     input_series:
       # The keys of store 1 take most of its quota. Store 2 has history, which is compacted.
@@ -167,6 +181,7 @@ tests:
           - exp_labels: {cluster: c, severity: warning, group: "1", instance: a}
             exp_annotations:
               summary: "[c] The store in group 1 is almost full. Soon it refuses writes. `raftctl store` shows its limits."
+              runbook: docs/runbooks/store-is-full.md
   - interval: 1m
     input_series:
       # Groups of a stay unhealthy, and their leaders keep changing. b restarts, and so has two
@@ -184,12 +199,14 @@ tests:
           - exp_labels: {cluster: c, severity: warning, instance: a}
             exp_annotations:
               summary: "[c] Groups with a problem on a: 40. `raftctl status` says why."
+              runbook: docs/runbooks/README.md
       - eval_time: 17m
         alertname: LibraftLeadersChangeOften
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, instance: a}
             exp_annotations:
               summary: "[c] The groups of a change their leaders again and again: look at the disks and the network."
+              runbook: docs/runbooks/no-leader.md
   - interval: 1m
     input_series:
       # Two moves and a deletion wait for a node that is down, and nobody ends the drain.
@@ -206,18 +223,21 @@ tests:
           - exp_labels: {cluster: c, severity: warning, catalog: "1", instance: a}
             exp_annotations:
               summary: "[c] Groups that still form or move: 2. `raftctl groups --unsettled` on a says why."
+              runbook: docs/runbooks/catalog-is-unsettled.md
       - eval_time: 70m
         alertname: LibraftCatalogEvictionsPending
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, catalog: "1", instance: a}
             exp_annotations:
               summary: "[c] Replicas that are still to be deleted: 1. Their node is down, or its `raftctl health` says why."
+              runbook: docs/runbooks/catalog-is-unsettled.md
       - eval_time: 365m
         alertname: LibraftNodeDrained
         exp_alerts:
           - exp_labels: {cluster: c, severity: warning, instance: a}
             exp_annotations:
               summary: "[c] a is still drained. `raftctl undrain` lets it lead again."
+              runbook: docs/operations/members.md
   - interval: 1m
     input_series:
       # After ten minutes, all of `orders` is down: one target fails, and the other is gone.
@@ -241,12 +261,14 @@ tests:
           - exp_labels: {cluster: orders, severity: critical}
             exp_annotations:
               summary: "[orders] No node reports metrics: the cluster is down, or Prometheus cannot reach it."
+              runbook: docs/runbooks/member-is-down.md
       - eval_time: 20m
         alertname: LibraftNodeDown
         exp_alerts:
           - exp_labels: {cluster: orders, severity: warning, node: "1", job: j, instance: a}
             exp_annotations:
               summary: "[orders] Node 1 at a is down, or Prometheus cannot reach it."
+              runbook: docs/runbooks/member-is-down.md
       - {eval_time: 20m, alertname: LibraftNoMetrics, exp_alerts: []}
   - interval: 1m
     input_series:
@@ -259,6 +281,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: "No node of any cluster has reported metrics in the last day, so no other alert can fire."
+              runbook: docs/operations/monitoring.md
   - interval: 1m
     input_series:
       # Node 5 of `orders` is down, and the backups fail, while the leadership moves from a to b.
@@ -276,9 +299,11 @@ tests:
           - exp_labels: {cluster: orders, severity: warning, peer: "5"}
             exp_annotations:
               summary: "[orders] Groups in which node 5 is down, cut off, behind, or has a bad disk: 1."
+              runbook: docs/runbooks/member-is-down.md
       - eval_time: 16m
         alertname: LibraftBackupsFail
         exp_alerts:
           - exp_labels: {cluster: orders, severity: warning}
             exp_annotations:
               summary: "[orders] Groups whose last backup has failed: 1. `raftctl status` on their leaders says why."
+              runbook: docs/runbooks/backups-fail.md

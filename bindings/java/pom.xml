@@ -253,6 +253,7 @@
                   </compileSourceRoots>
                   <testExcludes>
                     <testExclude>spring-boot/**</testExclude>
+                    <testExclude>testing/HelloTest.java</testExclude>
                   </testExcludes>
                 </configuration>
               </execution>

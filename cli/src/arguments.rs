@@ -149,6 +149,7 @@ pub enum Command {
     Promote {
         #[command(flatten)]
         group: GroupTarget,
+        /// The id of the learner's node
         node: u64,
     },
     /// Remove a node from a group
@@ -156,6 +157,7 @@ pub enum Command {
     Remove {
         #[command(flatten)]
         group: GroupTarget,
+        /// The id of the node to remove
         node: u64,
         /// The data directory whose members to remove, if the node was added again after it was
         /// emptied or had forgotten the group
@@ -198,6 +200,7 @@ pub enum Command {
     Transfer {
         #[command(flatten)]
         group: GroupTarget,
+        /// The id of the node that is to lead
         node: u64,
     },
     /// Move the leadership of all groups away from the node, and keep it away
@@ -296,6 +299,7 @@ pub enum Command {
     ForgetGroup {
         #[command(flatten)]
         target: StoppedTarget,
+        /// The id of the group
         group: u64,
         /// Delete it even if the group has formed. Use this only if the group no longer
         /// depends on this node
@@ -346,6 +350,7 @@ pub enum Command {
         after_help = "Example:\n  raftctl completions bash > /etc/bash_completion.d/raftctl"
     )]
     Completions {
+        /// The shell that is to read them
         shell: Shell,
     },
     /// Write the manual pages into a directory

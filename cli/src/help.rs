@@ -36,7 +36,7 @@ pub fn with_sections() -> Command {
 }
 
 /// Every command that is not hidden. One that no section names is listed last.
-fn sections(all: &Command) -> Vec<(&'static str, Vec<&Command>)> {
+pub fn sections(all: &Command) -> Vec<(&'static str, Vec<&Command>)> {
     let commands = |names: &[&str]| names.iter().filter_map(|it| all.find_subcommand(it)).collect();
     let mut sections = SECTIONS.map(|(heading, names)| (heading, commands(names))).to_vec();
     let is_named = |it: &Command| SECTIONS.iter().any(|(_, names)| names.contains(&it.get_name()));

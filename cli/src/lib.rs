@@ -30,6 +30,8 @@ mod members;
 mod metrics;
 mod os;
 mod recover;
+#[cfg(test)]
+mod reference;
 mod replace;
 mod restore;
 mod serve;

@@ -1,4 +1,5 @@
-//! `raftctl recover`: the one procedure for any lost majority. See `docs/recovery.md`.
+//! `raftctl recover`: the one procedure for any lost majority. See
+//! `docs/runbooks/majority-is-lost.md`.
 
 use std::path::{Path, PathBuf};
 

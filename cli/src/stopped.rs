@@ -208,8 +208,8 @@ pub fn lift_mark(target: &StoppedTarget, force: bool) -> Outcome<()> {
         explain(target.json, &format!("the directory is marked: {mark}. {risk}."));
         if !force {
             node.close()?;
-            return Err("nothing was changed. If its groups have a leader without this node, see \"When a directory is marked\" \
-                        in docs/operations.md. Repeat this with --force only if the member was wrong"
+            return Err("nothing was changed. If its groups have a leader without this node, see \
+                        docs/runbooks/node-is-refused.md. Repeat this with --force only if the member was wrong"
                 .into());
         }
         node.lift_mark()?;

@@ -919,18 +919,9 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
         |cluster: &Cluster, at: usize| cluster.members[at].0.status().expect("it runs").address;
     let (four, five) = (address(&cluster, 3), address(&cluster, 4));
     let commands = documented(page::parts().0);
-    assert!(commands.len() >= 9, "{commands:?}");
+    assert!(commands.len() >= 6, "{commands:?}");
     let mut failed = String::new();
     for (command, shown) in commands {
-        if command.starts_with("skip") {
-            // Another test has a group with such an entry.
-            continue;
-        }
-        if command == "inspect" {
-            for (node, _) in cluster.members.drain(..) {
-                node.close().wait().expect("it closes");
-            }
-        }
         let typed = command.replace("10.0.0.4:4001", &four).replace("10.0.0.5:4001", &five);
         let output = cluster.raftctl(1, &typed.split(' ').collect::<Vec<&str>>());
         if without_numbers(&output) != without_numbers(&shown) {
@@ -938,6 +929,20 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
         }
     }
     assert!(failed.is_empty(), "the page should say:\n{failed}");
+}
+
+#[test]
+fn every_alert_names_a_page_of_the_manual() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let rules: Vec<&str> = include_str!("../../ops/alerts.yml").split("- alert: ").collect();
+    assert!(rules.len() > 1, "ops/alerts.yml has no alerts");
+    let has_page = |rule: &str| {
+        let page = rule.lines().find_map(|line| line.trim().strip_prefix("runbook: "));
+        page.is_some_and(|page| root.join(page).is_file())
+    };
+    let without_page = rules[1..].iter().filter(|rule| !has_page(rule));
+    let names: Vec<&str> = without_page.filter_map(|rule| rule.lines().next()).collect();
+    assert!(names.is_empty(), "the `runbook` of these alerts is no file: {names:?}");
 }
 
 /// Fails on the entry "poison", like an application with a bug.

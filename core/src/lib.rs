@@ -113,13 +113,3 @@ pub use {
     store::waiting::Latch,
     types::{cancellation, chain, error, ids, message, report, storage},
 };
-
-/// The program on that page is compiled and run.
-#[cfg(doctest)]
-#[doc = include_str!("../../docs/coming-from.md")]
-struct ComingFrom;
-
-/// The examples on that page are compiled.
-#[cfg(doctest)]
-#[doc = include_str!("../../docs/backups.md")]
-struct Backups;

@@ -86,10 +86,10 @@ const char *const usage =
     "    --segment-bytes N     the size of a file of the journal (64 MiB)\n"
     "    --segments N          above N files, the journal moves its oldest entries to RocksDB (8)\n"
     "    --stopped COMMAND     instead of running: inspect, verify, inventory, apply, forget-group,\n"
-    "                          or lift-mark. See docs/recovery.md for inventory and apply\n"
+    "                          or lift-mark. See docs/runbooks/majority-is-lost.md for inventory and apply\n"
     "    --plan FILE           for apply: the output of raftctl recover plan\n"
     "    --group N             for recover and forget-group: a region (1), or the catalog (1000000)\n"
-    "    --confirm yes         for the last three commands, which can lose data: see docs/operations.md\n"
+    "    --confirm yes         for the last three commands, which can lose data: see docs/runbooks\n"
     "    --confirm force       for forget-group --force\n";
 
 Settings read_settings(int argc, char **argv) {
@@ -209,7 +209,7 @@ Result<void> run_stopped(const Settings &settings) {
   const bool is_forced = settings.confirmation == "force";
   if (settings.confirmation != "yes" && !is_forced)
     throw std::invalid_argument(command + " can lose acknowledged writes, so nothing was changed: " +
-                                "read docs/operations.md, then repeat this with --confirm yes, " +
+                                "read docs/runbooks, then repeat this with --confirm yes, " +
                                 "or with --confirm force where that page says --force");
   const std::uint64_t group_id = settings.stopped_group;
   if (command == "apply") return stopped::apply(settings.node, plan);

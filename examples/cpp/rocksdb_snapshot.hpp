@@ -58,7 +58,6 @@ class Scan {
 //
 // So equal states are equal bytes, and libraft sends a lagging member only what differs. The files
 // of a checkpoint are quicker to restore, but differ between members and after each compaction.
-// docs/snapshots.md compares the two, also for backups.
 constexpr std::string_view snapshot_format = "kv-on-rocksdb sorted keys 1\n";
 // How much is passed to libraft or to RocksDB at a time.
 constexpr std::size_t piece_bytes = 1 << 20;

@@ -1,5 +1,5 @@
 """Counts the user instructions and the messages for one proposal of 16 bytes, with one in flight.
-`make bench` runs it, and docs/performance.md describes the method.
+`make bench` runs it, and docs/internals/benchmarks.md describes the method.
 
 The members are those of `raftctl bench`: cli/src/bench/member.rs lists their commands.
 """

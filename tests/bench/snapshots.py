@@ -1,5 +1,5 @@
 """Measures how much of a real database is sent to a member that lags. `make bench-snapshots` runs
-it, and docs/snapshots.md has the figures.
+it, and docs/performance.md has the figures.
 
 Nodes 1 and 2 run in this process, and each builds its database from the log. Node 3 is a child
 process behind a relay, which counts every byte that it is sent, with TLS and Raft's messages.

@@ -1,4 +1,4 @@
-"""The rig for Python tests that run clusters of processes. docs/testing.md describes it."""
+"""The rig for Python tests that run clusters of processes: see docs/internals/testing.md."""
 
 import contextlib
 import ctypes

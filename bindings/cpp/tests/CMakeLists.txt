@@ -22,9 +22,9 @@ if(LIBRAFT_TEST_SANITIZER)
 endif()
 
 extract_program(header.cpp include/libraft.hpp [[/A COMPLETE PROGRAM/,/ CALLS$/s/^ \*   //p]])
-extract_program(braft.cpp docs/coming-from.md [[/^```cpp$/,/^```$/{/^```/!p}]])
 add_manual_program(cpp-header header.cpp "the sum is 5\n.*the sum is 10")
-add_manual_program(cpp-braft braft.cpp "the counter is 1\n.*the counter is 2")
+add_manual_program(cpp-braft "${PROJECT_SOURCE_DIR}/examples/coming-from/braft.cpp"
+  "the counter is 1\n.*the counter is 2")
 add_manual_program(cpp-hello "${hello}/hello.cpp" "${counts_runs}")
 add_manual_program(cpp-hello-store "${hello}/store.cpp" "the counter is 1\n.*the counter is 2")
 

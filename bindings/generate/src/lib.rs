@@ -1,7 +1,7 @@
 //! Writes the calls, records, options and errors of all languages from one source.
 //!
 //! The source is plain Rust: `bindings/shared/src/calls`, and the types that those calls use.
-//! `docs/interface.md` has the rules. Each program in `src/bin` writes one language:
+//! `docs/internals/interface.md` has the rules. Each program in `src/bin` writes one language:
 //!
 //! ```text
 //! generate-LANGUAGE [--root FOLDER]            writes the files
@@ -30,7 +30,8 @@ pub struct Written {
 impl Written {
     /// A file that says that it is generated. `comment` begins a comment in its language.
     pub fn new(path: impl Into<String>, comment: &str, content: &str) -> Written {
-        let notice = "Generated from Rust by `make generate`. Do not edit: see docs/interface.md.";
+        let notice =
+            "Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.";
         let content = format!("{comment} {notice}\n\n{}\n", content.trim_end());
         Written { path: path.into(), content }
     }

@@ -1,6 +1,6 @@
 //! The interface that all languages are generated from.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::text::{camel_case, Text};
 
@@ -151,6 +151,8 @@ pub struct Variant {
     pub name: String,
     pub number: i32,
     pub text: Text,
+    /// The values of its attributes `#[name = "value"]` and `#[name(value)]`, by name.
+    pub attributes: BTreeMap<String, String>,
     pub fields: Vec<Field>,
 }
 

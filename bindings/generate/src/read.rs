@@ -217,6 +217,7 @@ impl<'a> Reader<'a> {
                 name: variant.ident.to_string(),
                 number: source.discriminant(variant, &place)?,
                 text: source.text(&variant.attrs, &place)?,
+                attributes: variant.attrs.iter().filter_map(name_and_value).collect(),
                 fields: self.fields(source, &place, &variant.fields, Direction::Out)?,
             });
         }
@@ -548,6 +549,15 @@ fn literal_text(expression: &Expr) -> Option<String> {
         },
         _ => None,
     }
+}
+
+fn name_and_value(attribute: &Attribute) -> Option<(String, String)> {
+    let value = match &attribute.meta {
+        syn::Meta::NameValue(pair) => literal_text(&pair.value)?,
+        syn::Meta::List(list) => list.tokens.to_string(),
+        syn::Meta::Path(_) => return None,
+    };
+    Some((attribute.path().get_ident()?.to_string(), value))
 }
 
 /// Whether an expression is the variant `name` of an enum, with or without braces around it.

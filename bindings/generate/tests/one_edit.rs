@@ -1,4 +1,4 @@
-//! The edits that `docs/interface.md` shows are enough to add a call or an option.
+//! The edits that `docs/internals/interface.md` shows are enough to add a call or an option.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -65,7 +65,8 @@ fn generate(generator: &str, place: &Path) -> Result<String, String> {
 
 /// An example in Rust from the page.
 fn shown(number: usize) -> &'static str {
-    let rest = include_str!("../../../docs/interface.md").split("```rust").nth(number).unwrap();
+    let rest =
+        include_str!("../../../docs/internals/interface.md").split("```rust").nth(number).unwrap();
     rest.split("```").next().unwrap()
 }
 

@@ -34,5 +34,5 @@ export type { FlatResults, Result, Results } from './results';
 export type { Storage } from './storage';
 export { Store, type StoreOptions } from './store';
 
-/** The version of the library, such as `'0.1.0'`. */
+/** The version of the library, such as `'1.0.0-rc.1'`. */
 export const version: string = call('version', []);

@@ -37,15 +37,6 @@ test('the program in the README works when it is pasted, and counts on when it i
   }
 });
 
-test('the test in the README passes', async (t) => {
-  const path = project(t);
-  const { text } = programs().find((program) => program.text.includes('libraft/testing'));
-  writeFileSync(join(path, 'counter.test.mjs'), text);
-  const options = { cwd: path, env: { TMPDIR: path } };
-  const { stdout } = await run(process.execPath, ['--test-reporter=tap', 'counter.test.mjs'], options);
-  assert.match(stdout, /^# pass 1$/m);
-});
-
 test('every program in the README is strict TypeScript, and JavaScript that can be checked', async (t) => {
   const path = project(t);
   const all = programs();
@@ -78,8 +69,15 @@ test('the first program with the store counts its runs', async (t) => {
 
 test('the program in the README with a watch and a lock prints what it says', async (t) => {
   const path = project(t);
-  const { text } = programs().find((program) => program.text.includes('withLock'));
-  writeFileSync(join(path, 'shop.mjs'), text);
+  copyFileSync(join(ROOT, 'examples/hello/store_tour.mjs'), join(path, 'shop.mjs'));
   const output = await run(process.execPath, ['shop.mjs'], { cwd: path });
   assert.deepEqual(output, { stdout: 'put flags/dark-mode on\n', stderr: '' });
+});
+
+test('the test in the guide to testing passes', async (t) => {
+  const path = project(t);
+  copyFileSync(join(ROOT, 'examples/node/testing/counter.test.mjs'), join(path, 'counter.mjs'));
+  const env = { ...process.env, TMPDIR: path, NODE_TEST_CONTEXT: undefined };
+  const { stdout } = await run(process.execPath, ['counter.mjs'], { cwd: path, env });
+  assert.match(stdout, /pass 1\n/);
 });

@@ -1,4 +1,4 @@
-"""The recipes of docs/store.md."""
+"""The recipes of docs/guides/store-recipes.md."""
 
 import contextlib
 import queue

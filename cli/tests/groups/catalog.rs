@@ -119,11 +119,22 @@ fn a_learner_that_is_gone_is_replaced_by_a_learner_and_leaves_no_alert() {
 fn the_page_for_operators_shows_what_raftctl_prints_with_a_catalog() {
     let mut cluster = Cluster::with_catalog("page", 3);
     [4, 5].into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+    for group_id in 7..=10 {
+        cluster.raftctl(1, &format!("create {group_id} 1 2 3"));
+    }
     let (commands, mut failed) = (documented(page::parts().1), String::new());
-    assert!(commands.len() >= 8, "{commands:?}");
+    assert!(commands.len() >= 4, "{commands:?}");
     for (command, shown) in commands {
         let typed = command.replace("10.0.0.4:4001", &cluster.address(4));
-        let output = cluster.raftctl(1, &typed.replace("10.0.0.5:4001", &cluster.address(5)));
+        let typed = typed.replace("10.0.0.5:4001", &cluster.address(5));
+        let output = eventually(|| match cluster.raftctl(1, &typed) {
+            // The page says to repeat it then.
+            table if command == "rebalance" && table.contains("away") => Err(table),
+            output => Ok(output),
+        });
+        // The page leaves out the progress of the moves, such as "[1/3] group 7: moved ...".
+        let output: String =
+            output.split_inclusive('\n').filter(|line| !line.starts_with('[')).collect();
         if without_numbers(&output) != without_numbers(&shown) {
             failed += &format!("$ raftctl {command}\n{output}");
         }

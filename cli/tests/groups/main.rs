@@ -4,8 +4,12 @@ mod all_groups;
 mod backups;
 mod catalog;
 mod cluster;
+#[path = "../generated/mod.rs"]
+mod generated;
 #[path = "../page/mod.rs"]
 mod page;
 mod placement;
 mod recovery;
+mod reference;
 mod restore;
+mod runbooks;

@@ -1,4 +1,5 @@
-//! The procedure of `docs/recovery.md`, on real nodes, with a catalog and without one.
+//! The procedure of `docs/runbooks/majority-is-lost.md`, on real nodes, with a catalog and without
+//! one.
 
 use std::path::PathBuf;
 
@@ -7,7 +8,7 @@ use serde_json::json;
 
 use crate::cluster::{eventually, Cluster, CATALOG};
 
-const PAGE: &str = include_str!("../../../docs/recovery.md");
+const PAGE: &str = include_str!("../../../docs/runbooks/majority-is-lost.md");
 
 /// A command that the page shows.
 fn documented(command: &str) -> &str {

@@ -1,9 +1,12 @@
-//! Compares the examples of `docs/operations.md` with what `raftctl` prints.
+//! Compares the examples of the manual with what `raftctl` prints.
 
-/// The part of the page about one group, and the part about a catalog.
+/// What the pages for operators say about one group, and what they say about a catalog.
 pub fn parts() -> (&'static str, &'static str) {
-    let page = include_str!("../../../docs/operations.md");
-    page.split_once("\n## With a catalog\n").expect("the page has that heading")
+    let pages = concat!(
+        include_str!("../../../docs/operations/monitoring.md"),
+        include_str!("../../../docs/operations/members.md"),
+    );
+    pages.split_once("\n## With a catalog\n").expect("members.md has that heading")
 }
 
 /// The commands of a page, each with the output that the page shows.

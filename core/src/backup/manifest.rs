@@ -1,4 +1,5 @@
-//! The manifest of a backup: its origin and the snapshot's manifest. See `docs/format.md`.
+//! The manifest of a backup: its origin and the snapshot's manifest. See
+//! `docs/internals/formats.md`.
 
 use std::collections::BTreeMap;
 

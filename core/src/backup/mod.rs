@@ -2,7 +2,7 @@
 //!
 //! [`Group::backup`](crate::Group::backup) makes one while the group runs, and the option
 //! `backup_to` does so on a schedule. [`Archive`], [`list`] and [`verify`] work without a node.
-//! See `docs/backups.md` for usage.
+//! See `docs/operations/backups.md` for usage.
 //!
 //! An archive consists of *chains*. A chain is a folder with one full backup of one group, and its
 //! increments. It needs nothing outside it, and is only ever deleted whole. So those who write and

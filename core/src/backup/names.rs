@@ -1,5 +1,5 @@
 //! The names of an archive's objects. They alone order the backups, so that none has to be read in
-//! order to choose or to expire one. See `docs/format.md`.
+//! order to choose or to expire one. See `docs/internals/formats.md`.
 //!
 //! Operators see the name of a chain or of a backup without [`ROOT`].
 

@@ -42,7 +42,7 @@
 //! # Ok::<(), libraft::Error>(())
 //! ```
 //!
-//! `docs/groups.md` is the guide, and `docs/protocol.md` says why it is safe.
+//! `docs/guides/groups.md` is the guide, and `docs/internals/protocol.md` says why it is safe.
 
 // Time and threads come from the `Scheduler`, so the simulator runs this code unchanged.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]

@@ -7,7 +7,8 @@
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident,)+) => {
-        /// The rules that can be broken. `docs/testing.md` lists the test that detects each.
+        /// The rules that can be broken. The simulator's `tests/deliberate_bugs/table.rs` lists
+        /// the test that detects each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Bug {
             $($(#[$doc])* $bug,)+

@@ -206,7 +206,7 @@ pub fn text(
     text.sample("", "", u64::from(health.ready));
     text.family("libraft_healthy", "gauge", "1 if the node has no problem.");
     text.sample("", "", u64::from(health.healthy));
-    text.family("libraft_problems", "gauge", "Problems by kind: see docs/problems.md.");
+    text.family("libraft_problems", "gauge", "Current problems, by kind: see docs/problems.md.");
     let mut counts = BTreeMap::<ProblemKind, u64>::new();
     health.problems.iter().for_each(|problem| *counts.entry(problem.kind).or_default() += 1);
     for (kind, count) in counts {
@@ -263,12 +263,12 @@ fn node_metrics(text: &mut Text, node: &NodeStatus, metrics: &NodeMetrics<'_>) {
             "Groups that sleep because they are idle.",
             node.sleeping_groups,
         ),
-        ("drained", "gauge", "1 if the node keeps leadership away.", u64::from(node.drained)),
+        ("drained", "gauge", "1 if the node is drained of leadership.", u64::from(node.drained)),
         ("disk_free_bytes", "gauge", "Free space on the disk of the log.", node.free_bytes),
         (
             "disk_free_bytes_min",
             "gauge",
-            "Entries are refused if less than this would stay free.",
+            "The log refuses entries if less space would stay free.",
             node.free_bytes_min,
         ),
         (
@@ -318,21 +318,25 @@ fn group_counts(text: &mut Text, counts: &GroupCounts) {
         ("failed_groups", "Groups that are out of service on this node.", counts.failed),
         (
             "at_risk_groups",
-            "Led groups of three or more voters that stop if one more fails.",
+            "Groups led by this node that have three or more voters, and stop if one more fails.",
             counts.at_risk,
         ),
-        ("backed_up_groups", "Led groups with a schedule of backups.", counts.backed_up),
-        ("backup_failed_groups", "Led groups whose last backup failed.", counts.backup_failed),
+        ("backed_up_groups", "Groups led by this node that have backup_to.", counts.backed_up),
+        (
+            "backup_failed_groups",
+            "Groups led by this node whose last backup failed.",
+            counts.backup_failed,
+        ),
         ("pending_calls", "Calls of this node that are pending.", counts.pending_calls),
         ("pending_bytes", "Bytes of the proposals that are pending.", counts.pending_bytes),
     ] {
         text.family(&format!("libraft_{name}"), "gauge", help);
         text.sample("", "", value);
     }
-    let help = "The highest age of the last backup among the led groups.";
+    let help = "The highest age of the last backup among the groups that this node leads.";
     text.family("libraft_backup_age_max_seconds", "gauge", help);
     text.sample("", "", seconds(counts.backup_age_ms_max));
-    let help = "Members on a node that have a problem, in the groups that this node leads.";
+    let help = "Members on the peer that have a problem, in the groups that this node leads.";
     text.family("libraft_unhealthy_members", "gauge", help);
     for (node_id, count) in &counts.unhealthy_members {
         text.sample("", &format!("peer=\"{node_id}\""), count);
@@ -343,7 +347,7 @@ fn snapshot_ages(text: &mut Text, now_seconds: u64, groups: &[GroupView<'_>]) {
     text.family(
         "libraft_group_snapshot_age_seconds",
         "gauge",
-        "How old the newest snapshot is; if it is older than this opening of the node, the time since that.",
+        "The age of the newest snapshot, or the time since the node opened if that is less.",
     );
     for group in groups.iter().filter(|group| group.status.snapshot_index > 0) {
         let taken = group.metrics.snapshot_at_seconds.load(Ordering::Relaxed);
@@ -387,7 +391,7 @@ fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         (
             "received_snapshot_bytes",
             "gauge",
-            "How much has arrived of a snapshot that is being received.",
+            "How much of an incoming snapshot has arrived.",
             |g| g.status.received_snapshot_bytes,
         ),
     ];
@@ -445,12 +449,12 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     text.family(
         "libraft_group_failures_tolerated",
         "gauge",
-        "How many more voters may fail before the group stops. Only the leader knows it.",
+        "How many more voters may fail before the group stops. Only the leader reports it.",
     );
     for group in led() {
         text.sample("", &labels(group), group.status.failures_tolerated);
     }
-    text.family("libraft_group_voters", "gauge", "Members that vote. Only the leader knows it.");
+    text.family("libraft_group_voters", "gauge", "Members that vote. Only the leader reports it.");
     for group in led() {
         text.sample("", &labels(group), group.voters());
     }
@@ -466,7 +470,7 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         ),
         (
             "sent_snapshot_bytes",
-            "How much was sent of a snapshot to a member; 0 if it gets none.",
+            "How much of a snapshot was sent to a member; 0 if it gets none.",
             |_, member| member.sent_snapshot_bytes,
         ),
     ];

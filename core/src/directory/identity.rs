@@ -1,5 +1,5 @@
 //! The file `identity`, which records the node that a data directory belongs to. See
-//! `docs/format.md`.
+//! `docs/internals/formats.md`.
 
 use std::io;
 use std::path::Path;

@@ -1,5 +1,5 @@
 //! The file `marked`, which records a member's report that this data directory must not vote. See
-//! `docs/format.md`.
+//! `docs/internals/formats.md`.
 //!
 //! Only some members may know that a directory has lost votes and entries. Without the mark, the
 //! node could restart while they are unreachable, and help elect a leader that lacks
@@ -66,7 +66,7 @@ impl Mark {
             Mark::RolledBack { .. } | Mark::Unreadable => (
                 Code::WrongIdentity,
                 "If it has served since it was put back, the other members may have different \
-                 states: first see \"When a directory is marked\" in docs/operations.md. ",
+                 states: first see docs/runbooks/node-is-refused.md. ",
             ),
         };
         let message = format!(

@@ -1,5 +1,5 @@
 //! Receipts: statements of how far a data directory's journal was durable, authenticated with the
-//! file `secret`. See `docs/format.md`.
+//! file `secret`. See `docs/internals/formats.md`.
 //!
 //! A peer keeps a node's latest receipt, and presents it if the node returns with less data. An
 //! old copy of a directory does not know the members that joined later, but it can verify its

@@ -1,5 +1,5 @@
 //! The files `recoveries` and `unfinished-plan`, which record the recovery plans that were applied
-//! to a data directory. See `docs/format.md`.
+//! to a data directory. See `docs/internals/formats.md`.
 //!
 //! A directory that has applied a plan talks to no directory that the plan has lost, nor to one of
 //! the plan that has not applied it: see `transport/recovered.rs`.

@@ -1,4 +1,4 @@
-//! Encodes and decodes records. The layout is in `docs/format.md`.
+//! Encodes and decodes records. The layout is in `docs/internals/formats.md`.
 
 use bytes::{Buf, Bytes};
 use raft::eraftpb::{Entry, EntryType};

@@ -1,6 +1,6 @@
 //! Pairs a log directory with a checkpoint store of the program. The store has a row that names its
 //! node, and both record the last opening of the log. If either is replaced by another one, or by a
-//! copy from another time, the two disagree. See `docs/format.md`.
+//! copy from another time, the two disagree. See `docs/internals/formats.md`.
 
 use std::path::Path;
 
@@ -179,7 +179,7 @@ pub(super) fn check_unpaired(disk: &dyn Disk) -> Result<()> {
     Err(refusal(format!(
         "the log in {} keeps votes and entries in a checkpoint store of its program, and none was \
          given: set `checkpoint_store`, and delete nothing. raftctl cannot open that store, so the \
-         program must make the library calls for a stopped node: see docs/checkpoint-store.md",
+         program must make the library calls for a stopped node: see docs/guides/checkpoint-store.md",
         place(disk)
     )))
 }

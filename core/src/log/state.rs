@@ -24,7 +24,7 @@ impl RecoveredGroup {
     }
 
     /// Whether the state can be rebuilt from the log alone. A log that begins at index 1 has every
-    /// entry of its group: see `docs/format.md`.
+    /// entry of its group: see `docs/internals/formats.md`.
     pub(crate) fn has_whole_log(&self) -> bool {
         self.compacted_index <= 1 && self.unrestored.is_none()
     }

@@ -1,8 +1,8 @@
 //! Folders in snapshots: for machines that keep their state in files, such as the checkpoint of a
 //! database.
 //!
-//! `docs/format.md` describes the bytes. They are self-delimiting, so a snapshot may have other
-//! data before and after them.
+//! `docs/internals/formats.md` describes the bytes. They are self-delimiting, so a snapshot may
+//! have other data before and after them.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};

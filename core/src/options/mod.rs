@@ -2,7 +2,7 @@
 //!
 //! `make generate` reads this file and writes the options of C, C++, Python, Node.js and Java from
 //! it: names, texts, defaults and ranges. To add an option, add a field at the end of its struct,
-//! its default, and its range. See `docs/interface.md`.
+//! its default, and its range. See `docs/internals/interface.md`.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -39,7 +39,8 @@ pub struct NodeOptions {
     /// The address that other nodes connect to, if it differs from the address that this node
     /// listens on.
     pub advertised_address: String,
-    /// The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks.
+    /// The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks. The election
+    /// timeout is `tick_ms` times `election_ticks`.
     pub tick_ms: u64,
     /// How many ticks a follower waits for a heartbeat before it starts an election. The actual
     /// time is random, between this value and twice this value, so that followers do not all start
@@ -54,14 +55,14 @@ pub struct NodeOptions {
     /// segment is one of its files. Segments are smaller while the log is small, and on a small
     /// disk.
     pub segment_bytes: u64,
-    /// The journal takes at most this many times `segment_bytes` on the disk. When it is full, the
-    /// library moves the entries that are still needed from the oldest segment to the checkpoint
-    /// store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
-    /// limit until that is done.
+    /// The journal takes at most this many times `segment_bytes` on the disk, except briefly after
+    /// a large burst. When it is full, the library moves the entries that are still needed from the
+    /// oldest segment to the checkpoint store, and reuses the segment.
     pub segments_max: u64,
-    /// How much free space the journal leaves on its disk when it grows; with the default segments,
-    /// at least 40 MiB. The log also allocates a reserve of about 60 MiB. When space runs out,
-    /// proposals fail with [`Code::NoSpace`]. The disk must have at least 256 MiB.
+    /// How much free space the journal leaves on its disk when it grows. When space runs out,
+    /// proposals fail with [`Code::NoSpace`]. With the default segments, a value below 40 MiB
+    /// counts as 40 MiB. The log also allocates a reserve of about 60 MiB, and the disk must have
+    /// at least 256 MiB.
     pub free_bytes_min: u64,
     /// Allows the node to listen on an address that is not loopback without `cluster_key` or
     /// `certificate`. Then connections are neither encrypted nor authenticated: anyone who can
@@ -106,26 +107,24 @@ pub struct NodeOptions {
     /// first, and accepts nodes that have any of them.
     #[doc(hidden)]
     pub cluster_keys: Vec<String>,
-    /// Experimental: the store for the part of the log that has outlived the journal, instead of
+    /// Experimental: your own store for the older entries that move out of the journal, instead of
     /// sled. Each node needs its own. It must be empty at the first start, and the same one at
     /// every later start.
     pub checkpoint_store: Option<Arc<dyn CheckpointStore>>,
-    /// How many snapshots this node sends at a time, and how many it receives. Each takes a thread
-    /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state.
-    /// One peer gets at most half of them, or three quarters for groups that need it for their
-    /// quorum.
+    /// How many snapshots this node sends at a time, and how many it receives. Each transfer takes
+    /// a thread and up to 64 MiB of memory. A single peer gets only a share of them.
     pub snapshot_transfers_max: u64,
     /// Experimental: opens all connections to other nodes, for example through a proxy or the port
     /// of an HTTP server. It gets a node's id and address, and returns a connected socket. It
-    /// requires `cluster_key` or `certificate`. See `docs/connections.md`.
+    /// requires `cluster_key` or `certificate`. See `docs/guides/connections.md`.
     pub connector: Option<Arc<dyn Connector>>,
-    /// The limit on the entry caches, pending proposals and unapplied entries of all groups
-    /// together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
-    /// group may hold half of what the others leave, within its own limits, so a busy one does not
-    /// starve a quiet one.
+    /// The limit on the memory for the entry caches, pending proposals and unapplied entries of all
+    /// groups together. A quarter of it is for this node's pending proposals. Each group gets only
+    /// a share, so a busy group does not starve a quiet one. The memory of the state machines does
+    /// not count.
     pub memory_bytes_max: u64,
-    /// How many clients of other hosts may be connected to this node's port. Each takes a file
-    /// descriptor, and may connect to every node. With 0, the node serves none. Without
+    /// How many remote clients may be connected to this node's port at a time. With 0, the node
+    /// serves none. Each client takes a file descriptor, and may connect to every node. Without
     /// `cluster_key` or `certificate`, every client is an admin.
     pub clients_max: u64,
 }
@@ -238,13 +237,13 @@ pub struct GroupOptions {
     /// The group's id within the cluster.
     pub group_id: GroupId,
     /// The members that form the group. Give each of them the same full list, in any order, at
-    /// every start. The group serves no calls until all of them have started. A single-member list
-    /// is for a group that stays on one node: it refuses further members, and a group that has
-    /// other members does not start with it. To grow such a group, start it without a list. With an
-    /// empty list, the group resumes from the data directory, or waits until another member adds
-    /// this node. Once the group has formed, its membership comes from the data directory, and this
-    /// list only helps to locate the members. This way, all nodes can move to new addresses at the
-    /// same time.
+    /// every start. The group serves no calls until all of them have started. Once it has formed,
+    /// its membership comes from the data directory, and this list only supplies addresses.
+    ///
+    /// With an empty list, the group resumes from the data directory, or waits until another member
+    /// adds this node. A list of one member is for a group that stays on one node: the group
+    /// refuses further members, and does not start if it has any. To grow such a group, start it
+    /// without a list.
     pub initial_members: Vec<InitialMember>,
     /// The maximum size of a proposal.
     pub proposal_bytes_max: u64,
@@ -265,34 +264,33 @@ pub struct GroupOptions {
     /// An automatic snapshot is taken after this many entries. 0 means that the entry count never
     /// triggers one.
     pub snapshot_entries: u64,
-    /// An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
-    /// of the journal (`segment_bytes` times `segments_max`), and less on a small disk. It comes
-    /// sooner if the logs of all groups exceed the node's budget. 0 means that the size of the log
-    /// never triggers one.
+    /// An automatic snapshot is taken after this many bytes of log. It comes sooner if that is more
+    /// than a quarter of the journal (`segment_bytes` times `segments_max`), if the disk is small,
+    /// or if the logs of all groups together grow too large. 0 means that the size of the log never
+    /// triggers one.
     pub snapshot_log_bytes: u64,
     /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
-    /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`, and by the node's
-    /// budget for logs.
+    /// follower needs no snapshot. Fewer stay if they exceed `snapshot_log_bytes`, or if the logs
+    /// of all groups together grow too large.
     pub retained_entries: u64,
     /// The default timeout of proposals, reads, membership changes and the calls of a store.
     pub proposal_timeout_ms: u64,
-    /// How long the state machine or the storage may keep a snapshot transfer waiting. After that,
-    /// the transfer is retried, and resumes where it stopped. A transfer that makes progress has no
-    /// time limit. A snapshot into the node's own storage counts as failed while its save or `sync`
-    /// has made no progress for this long.
+    /// How long the state machine or the storage may keep a snapshot waiting without progress.
+    /// After that, a save counts as failed, and a transfer is retried and resumes where it stopped.
+    /// A snapshot that makes progress has no time limit.
     pub snapshot_transfer_timeout_ms: u64,
     /// How long `restore_snapshot` may run without reading from the snapshot. After that, the group
     /// stops on this node with [`Code::RestoreFailed`]. A restore that keeps reading has no time
     /// limit.
     pub snapshot_restore_timeout_ms: u64,
-    /// The leader transfers leadership to the member with the highest priority, as soon as that
-    /// member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
-    /// failed to supply other members, the leader first waits for up to 64 election timeouts.
-    /// The target of a requested transfer keeps the leadership, whatever its priority.
+    /// The leader transfers leadership to the member with the highest priority, once that member is
+    /// healthy and has caught up. The target of a requested transfer keeps the leadership, whatever
+    /// its priority.
     pub priority: i64,
     /// A new group begins with the newest backup in this archive, which may be of another cluster.
-    /// Give it to all initial members. It is ignored once the group exists, and if `backup_to` has
-    /// another backup as its newest. A group with `backup_to` does not need it: see that option.
+    /// Give it to all initial members. It is ignored once the group exists, or if the newest backup
+    /// in `backup_to` is a different one. To restore a group from its own `backup_to`, use `raftctl
+    /// restore` instead.
     pub restore_from: Option<Arc<dyn Storage>>,
     /// An automatic snapshot is taken when the last one is this old and entries have been applied
     /// since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
@@ -334,10 +332,10 @@ pub struct GroupOptions {
     /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
     /// change.
     pub backup_interval_ms: u64,
-    /// At least this many of the newest backups stay in `backup_to`. Once a newer backup has been
-    /// verified, the chains are removed in which neither this option nor `retained_backup_days`
-    /// keeps one. Backups of other formations of the group are never removed. If both options are
-    /// 0, all backups stay.
+    /// At least this many of the newest backups stay in `backup_to`. Older ones are removed once a
+    /// newer backup has been verified, unless `retained_backup_days` keeps them or a backup that
+    /// stays builds on them. Backups from before a restore, a recovery or a deletion of the group
+    /// are never removed. If both options are 0, all backups stay.
     pub retained_backups: u64,
     /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
     /// days that have one.

@@ -21,7 +21,7 @@
 //!
 //! A part imports only those below it in this table.
 //!
-//! `docs/architecture.md` lists the threads, and follows a proposal through these files.
+//! `docs/internals/architecture.md` lists the threads, and follows a proposal through these files.
 
 mod alarms;
 mod calls;

@@ -1,8 +1,8 @@
 //! Node authentication: keys, certificates, and TLS sessions.
 //!
 //! All connections between nodes use TLS 1.3 with mutual authentication. Certificates are derived
-//! from the cluster key or issued by the user's own authority. `docs/security.md` describes the
-//! threat model.
+//! from the cluster key or issued by the user's own authority. `docs/operations/security.md`
+//! describes the threat model.
 //!
 //! This module owns no sockets; `transport/` and [`TlsStream`] do the I/O.
 
@@ -334,7 +334,7 @@ impl Current {
 }
 
 /// The algorithms of `ring`, fastest first.
-#[allow(deprecated)] // It has no post-quantum algorithms: see docs/security.md.
+#[allow(deprecated)] // It has no post-quantum algorithms: see docs/operations/security.md.
 fn crypto() -> CryptoProvider {
     use provider::cipher_suite::{
         TLS13_AES_128_GCM_SHA256, TLS13_AES_256_GCM_SHA384, TLS13_CHACHA20_POLY1305_SHA256,

@@ -1,4 +1,4 @@
-//! The messages of a snapshot transfer. See `docs/format.md`.
+//! The messages of a snapshot transfer. See `docs/internals/formats.md`.
 //!
 //! ```text
 //! sender                              receiver

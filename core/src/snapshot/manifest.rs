@@ -1,4 +1,5 @@
-//! The manifest of a snapshot: its metadata and the blocks of its stream. See `docs/format.md`.
+//! The manifest of a snapshot: its metadata and the blocks of its stream. See
+//! `docs/internals/formats.md`.
 
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 //! A state machine writes its state as one stream. The stream is split into [`Block`]s, each named
 //! by the hash of its content, and a [`Manifest`] lists them. A [`SnapshotStore`] keeps both in a
 //! [`Storage`](crate::Storage). Existing blocks are neither written nor sent again, so an
-//! interrupted transfer resumes where it stopped. See `docs/snapshots.md`.
+//! interrupted transfer resumes where it stopped. See `docs/concepts/snapshots.md`.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 

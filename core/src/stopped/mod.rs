@@ -4,8 +4,8 @@
 //!
 //! Each function takes the options with which the node is opened. It uses the directories and the
 //! `checkpoint_store`, and never calls a `snapshot_storage`. If `cluster` or `node_id` is set, it
-//! must match the directory. `docs/recovery.md` describes the procedure of [`inventory`], [`plan`]
-//! and [`apply`], and `docs/operations.md` the other repairs.
+//! must match the directory. `docs/runbooks/majority-is-lost.md` describes the procedure of
+//! [`inventory`], [`plan`] and [`apply`], and `docs/runbooks` has the other repairs.
 //!
 //! **Threads**: any thread. The functions block, and no node can open the directory meanwhile.
 //!

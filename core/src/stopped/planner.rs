@@ -1,8 +1,8 @@
 //! Makes a recovery plan, as a pure function of the inventories and the lost nodes.
 //!
 //! A group whose survivors are a quorum is kept. Any other continues from its most advanced replica
-//! that has a state. The catalog is rebuilt to list the result. `docs/protocol.md` says why that is
-//! safe.
+//! that has a state. The catalog is rebuilt to list the result. `docs/internals/protocol.md` says
+//! why that is safe.
 
 use std::collections::{BTreeMap, BTreeSet};
 

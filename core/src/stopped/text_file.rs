@@ -1,5 +1,5 @@
 //! The files of a recovery. They are text, so they survive a terminal, a pipe and an e-mail: a
-//! title, and then hexadecimal lines that end with a checksum. See `docs/format.md`.
+//! title, and then hexadecimal lines that end with a checksum. See `docs/internals/formats.md`.
 
 use std::fmt::Write as _;
 

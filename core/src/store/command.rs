@@ -1,4 +1,4 @@
-//! The entries of a store's log, and their results. `docs/format.md` has the bytes.
+//! The entries of a store's log, and their results. `docs/internals/formats.md` has the bytes.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -21,7 +21,7 @@
 //! # Ok::<(), libraft::Error>(())
 //! ```
 //!
-//! `docs/store.md` has the guarantees, their limits, and recipes.
+//! `docs/guides/store.md` has the guarantees, their limits, and recipes.
 //!
 //! The store is an ordinary [`ConcurrentStateMachine`](crate::ConcurrentStateMachine), written on
 //! the public interface of the library alone.

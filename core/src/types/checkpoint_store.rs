@@ -13,7 +13,7 @@ use crate::types::error::{Code, Error, Result};
 /// The store is as important as the log directory, and belongs to it from the first start: it must
 /// be empty then, and a node refuses any other store later. Nothing else may change its keys, so
 /// keep it apart from the state machine's data, which a restore replaces. Proposals wait for it
-/// only when the journal is full. See `docs/checkpoint-store.md`.
+/// only when the journal is full. See `docs/guides/checkpoint-store.md`.
 ///
 /// **Order**: keys compare as unsigned bytes, and a key sorts before its extensions. A range
 /// includes its start and excludes its end, which is greater.

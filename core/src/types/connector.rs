@@ -12,7 +12,8 @@ use crate::types::ids::NodeId;
 /// address on which that node listens.
 ///
 /// The library runs TLS and its handshake over the socket, so a connector need not be trusted to
-/// reach the right node. The node must have a key or a certificate. See `docs/connections.md`.
+/// reach the right node. The node must have a key or a certificate. See
+/// `docs/guides/connections.md`.
 pub trait Connector: Send + Sync + 'static {
     /// Returns a connected TCP or Unix stream socket that leads to the node `node_id`. `address` is
     /// the address that the node is listed with, or that it advertises; the library does not

@@ -39,7 +39,7 @@ pub enum Code {
     /// another one. Fork before you open a node, or call exec in the child.
     Forked = 108,
     /// The address to listen on is not loopback, and connections are neither encrypted nor
-    /// authenticated. Set `insecure_transport` to allow this.
+    /// authenticated. Set `cluster_key` or `certificate`, or allow this with `insecure_transport`.
     InsecureAddress = 109,
     /// This kind of state machine, or this build of the library, does not support the operation.
     Unsupported = 110,
@@ -68,7 +68,7 @@ pub enum Code {
     Forming = 207,
 
     // 3xx: groups and membership.
-    /// There is no such group on this node. For a client, on any node.
+    /// There is no such group on this node. A client gets this code if no node has the group.
     GroupNotFound = 301,
     /// The group already runs on this node.
     GroupExists = 302,
@@ -79,9 +79,8 @@ pub enum Code {
     MembershipBusy = 304,
     /// The node is not a member of the group.
     UnknownMember = 305,
-    /// The only initial member is another node, or the initial members contradict the data
-    /// directory. Or they name only this node, and the group has other members, or is asked to add
-    /// one.
+    /// `initial_members` contradicts the data directory, or names only another node. Or it names
+    /// only this node, while the group has other members or is asked to add one.
     InitialMembersConflict = 306,
     /// This replica was removed from the group. If its node is added again, the replica resumes
     /// automatically.

@@ -18,7 +18,7 @@ pub(crate) type GroupKey = u64;
 /// group, and need not equal the node id: a wiped node comes back with a new one.
 pub type RawRaftId = u64;
 /// A position in a group's log. The first entry a fresh group can hold has index 2 (see
-/// `docs/format.md`).
+/// `docs/internals/formats.md`).
 pub type Index = u64;
 /// A Raft term.
 pub type Term = u64;
@@ -32,7 +32,7 @@ pub const NUMBER_LIMIT: u64 = 1 << 62;
 pub const TERM_STEP_MAX: u64 = 1 << 32;
 /// The feature level of this build. Each addition to the log's records or to the messages between
 /// members raises it. A group uses an addition only once all its members understand it: see
-/// `docs/format.md`.
+/// `docs/internals/formats.md`.
 pub const FEATURE_LEVEL: u32 = 1;
 /// The feature level of the first version, with which every new group starts.
 pub const FEATURE_LEVEL_MIN: u32 = 1;

@@ -1,8 +1,8 @@
 //! A problem states what a node has observed, and one table gives each kind its sentence, its
-//! severity and its section of the manual. Causes and advice are in `docs/problems.md`.
+//! severity, its usual cause and its runbook.
 //!
-//! `make generate` writes the kinds of the other languages from the table. Their numbers are part
-//! of the ABI.
+//! `make generate` writes `docs/problems.md` and the kinds of the other languages from the table.
+//! Their numbers are part of the ABI.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -45,10 +45,16 @@ pub enum Severity {
     Unready = 2,
 }
 
-/// Declares the kinds. The doc comment of each is its sentence.
+/// Declares the kinds. The doc comment of each is its sentence. Only `docs/problems.md` has the
+/// `advice`, which is Markdown, and the `runbook`, which names a page in `docs/runbooks`.
 macro_rules! table {
     ($(#[$attribute:meta])* pub enum ProblemKind {
-        $(#[doc = $sentence:literal] #[severity($severity:ident)] $kind:ident = $number:literal,)*
+        $(
+            #[doc = $sentence:literal]
+            #[advice = $advice:literal]
+            $(#[runbook = $runbook:literal])?
+            #[severity($severity:ident)] $kind:ident = $number:literal,
+        )*
     }) => {
         $(#[$attribute])*
         pub enum ProblemKind {
@@ -80,132 +86,293 @@ table! {
     pub enum ProblemKind {
         // 1xx: the node.
         /// A newer version of libraft has reported a kind that this one does not know.
+        #[advice = "Its severity, message and link are those that the newer version gave it."]
         #[severity(Warning)] Unknown = 100,
         /// The node is out of service.
+        #[advice = "A write to the log has failed, the node's files were changed under it, or its \
+            data directory was marked as rolled back. The detail says which."]
+        #[runbook = "node-has-failed"]
         #[severity(Unready)] NodeFailed = 101,
         /// The node was closed.
+        #[advice = "The program has closed it, usually because it is shutting down."]
         #[severity(Unready)] NodeClosed = 102,
         /// The event loop of the node does not run.
+        #[advice = "The host is overloaded, or a callback that must be quick blocks. The rest of \
+            the report is as old as the detail says."]
         #[severity(Unready)] EventLoopStuck = 103,
         /// Another node has seen more of this data directory than it holds.
+        #[advice = "The directory is an older copy, such as a restored disk image. **Stop the \
+            clients and this node.**"]
+        #[runbook = "node-is-refused"]
         #[severity(Unready)] RolledBack = 104,
         /// No group runs on this node.
+        #[advice = "The program has not started a group yet, or has stopped all of them."]
         #[severity(Unready)] NoGroups = 105,
         /// Work has failed, and is being retried.
+        #[advice = "The detail has the error. Usually the process is short of file descriptors, \
+            threads or memory."]
+        #[runbook = "node-has-failed"]
         #[severity(Warning)] WorkFails = 106,
         /// Blocking work makes no progress.
+        #[advice = "The detail names the call, usually one of the snapshot storage or the \
+            checkpoint store. The node continues when the call returns."]
         #[severity(Warning)] JobHangs = 107,
         /// The certificate of this node has expired.
+        #[advice = "Other nodes refuse its new connections, so restart no node until you have \
+            replaced the certificate."]
+        #[runbook = "nodes-do-not-connect"]
         #[severity(Warning)] CertificateExpired = 108,
         /// This node listens on a loopback address, which other hosts cannot reach.
+        #[advice = "Usually the host's own name resolves to 127.0.1.1, as on Debian and Ubuntu. \
+            Set `listen_address` to an address of the host's network, and restart the node."]
+        #[runbook = "nodes-do-not-connect"]
         #[severity(Warning)] ListensOnLoopback = 109,
 
         // 2xx: the log and the snapshots.
         /// The log has no space left, and refuses new entries.
+        #[advice = "The disk or its quota is full. Nothing is lost, and the node resumes by itself \
+            when there is space."]
+        #[runbook = "disk-is-full"]
         #[severity(Unready)] LogFull = 201,
         /// The disk of this node does not answer.
+        #[advice = "A write or a sync of the log has not returned. The disk is failing, or its \
+            volume is detached."]
+        #[runbook = "disk-is-slow"]
         #[severity(Unready)] DiskHangs = 202,
         /// The journal is full, and entries wait for the checkpoint store.
+        #[advice = "That store is slow or fails, or the node cannot create a file. Look for \
+            `work_fails` and `job_hangs`."]
+        #[runbook = "disk-is-slow"]
         #[severity(Unready)] LogBehind = 203,
         /// Older entries of the log cannot be read in time.
+        #[advice = "The disk or the checkpoint store is slow or fails. Members that lag need those \
+            entries, so another member leads if it can."]
+        #[runbook = "disk-is-slow"]
         #[severity(Warning)] LogUnreadable = 204,
         /// The stored snapshots are not accessible.
+        #[advice = "Mount the `snapshot_directory`, or repair the `snapshot_storage`. **Do not \
+            stop the node** meanwhile."]
+        #[runbook = "node-has-failed"]
         #[severity(Warning)] SnapshotsUnavailable = 205,
         /// The stored snapshot is damaged or gone, so the state may exist only in memory.
+        #[advice = "Its files were deleted or damaged. **Do not stop the node** until it has taken \
+            a new snapshot, which ends this problem."]
+        #[runbook = "node-has-failed"]
         #[severity(Warning)] SnapshotLost = 206,
         /// This node cannot save or send snapshots.
+        #[advice = "The detail has the error, usually a full disk or a failure of `save_snapshot`. \
+            The node retries, and until it succeeds its log may grow, or a member may wait for the \
+            state."]
+        #[runbook = "disk-is-full"]
         #[severity(Warning)] SnapshotsFail = 207,
         /// A snapshot from another member was not stored.
+        #[advice = "Usually the disk has no room for it. The node stays behind until it has."]
+        #[runbook = "disk-is-full"]
         #[severity(Warning)] SnapshotNotStored = 208,
         /// Scheduled backups fail.
+        #[advice = "Usually the archive is full, unreachable or not mounted. Backups resume within \
+            one interval of the repair."]
+        #[runbook = "backups-fail"]
         #[severity(Warning)] BackupsFail = 209,
 
         // 3xx: a replica's place in its group.
         /// The replica is out of service.
+        #[advice = "The detail has the error. Usually a callback of the state machine, such as \
+            `apply`, has failed."]
+        #[runbook = "state-machine-fails"]
         #[severity(Unready)] GroupFailed = 301,
         /// This replica was removed from the group.
+        #[advice = "It keeps its data, and takes part again if you add its node again with \
+            `raftctl add`."]
         #[severity(Unready)] Removed = 302,
         /// This node is listed as a member, but the group does not run here.
+        #[advice = "Start the group, or remove the node from it. If the node was removed while it \
+            was down, `raftctl forget-group --force` deletes its replica. Before you run that, \
+            check with `raftctl members` on another member that the group has a leader and does \
+            not list this node."]
         #[severity(Unready)] GroupNotRunning = 303,
         /// The group is still starting on this node.
+        #[advice = "It reads its log, or waits for other groups to start."]
         #[severity(Unready)] Starting = 304,
         /// The group is stopping on this node.
+        #[advice = "This ends by itself."]
         #[severity(Unready)] Stopping = 305,
         /// The group is still forming.
+        #[advice = "All initial members must run the group, and reach each other at their listed \
+            addresses."]
+        #[runbook = "group-does-not-form"]
         #[severity(Unready)] Forming = 306,
         /// An initial member refuses to form the group.
+        #[advice = "Usually the members were given different `initial_members` or `restore_from`, \
+            or one of them was emptied while the group formed."]
+        #[runbook = "group-does-not-form"]
         #[severity(Unready)] FormationRefused = 307,
         /// The group already exists, without this data directory.
+        #[advice = "The node was emptied, or has never been a member: in that case use `raftctl \
+            add`. A group that has a leader takes an emptied node back by itself, unless \
+            connections are plain or the group has `refuse_emptied_nodes`. Then, for voter 3, run \
+            `raftctl replace 3 3 ADDRESS` on another member; for a learner, `raftctl remove` it \
+            and use `raftctl add --learner`."]
+        #[runbook = "member-is-down"]
         #[severity(Unready)] NotJoined = 308,
         /// This node reads the archive, to find or copy the state with which the group begins.
+        #[advice = "If this lasts, and the backup is not large, the archive hangs."]
         #[severity(Unready)] Fetching = 309,
         /// The group cannot begin, because its archive or its backup cannot be used.
+        #[advice = "The detail has the error. The node keeps trying, so it is enough to repair the \
+            archive."]
+        #[runbook = "backups-fail"]
         #[severity(Unready)] BackupUnavailable = 310,
         /// This node waits to be added to the group by its leader.
+        #[advice = "It was started without `initial_members`, or has forgotten the group: run \
+            `raftctl add` on a member. An emptied node [is taken back](#not_joined), and after a \
+            recovery a survivor waits for the node that the plan names. With a catalog, `raftctl \
+            groups --unsettled` shows the obstacle."]
         #[severity(Unready)] NotAdded = 311,
         /// This node has not taken the place of its other member yet.
+        #[advice = "An emptied node, or a survivor of a recovery, gets the state as a learner and \
+            then its former role, by itself unless it was emptied and the group has \
+            `refuse_emptied_nodes`. In that case, for node 3, run `raftctl replace 3 3 ADDRESS` if \
+            only its earlier member votes, and otherwise `raftctl remove 3 --incarnation ID` with \
+            the other member's incarnation from the detail. If the earlier directory is back and \
+            the later one is gone for good, remove the later member in that way, and run `raftctl \
+            promote 3`."]
+        #[runbook = "member-is-down"]
         #[severity(Unready)] Returning = 312,
         /// The group has two histories.
+        #[advice = "Both may have acknowledged writes: **stop the clients, and delete nothing.** \
+            The group was formed or recovered twice, or a member has voted with an older copy of \
+            its directory. If you have only just added a node with a group of its own by mistake, \
+            `raftctl remove` it."]
+        #[runbook = "majority-is-lost"]
         #[severity(Unready)] SecondGroup = 313,
         /// Another formation of the group has replaced this replica, which keeps its data.
+        #[advice = "The group was recovered, restored or formed again without it. The replica has \
+            stopped, and **may hold writes that the other side lacks**. Copy its directory and the \
+            program's state before you decide which side to keep."]
+        #[runbook = "majority-is-lost"]
         #[severity(Unready)] Superseded = 314,
         /// The group has backups, so it does not begin empty by itself.
+        #[advice = "If other members still have their disks, start them. If all disks are lost, \
+            [restore the group](operations/backups.md) with `raftctl restore`. Run `raftctl \
+            start-empty` only if the backups are of no use."]
         #[severity(Unready)] AwaitsRestore = 315,
 
         // 4xx: the other members.
         /// The group has no leader that this node knows.
+        #[advice = "A majority of the voters is down, or this node cannot reach them. The detail \
+            names the voters that it cannot connect to."]
+        #[runbook = "no-leader"]
         #[severity(Unready)] NoLeader = 401,
         /// The leader commits nothing.
+        #[advice = "Too many voters are slow, full or waiting for a snapshot. The same problem on \
+            the leader names them."]
+        #[runbook = "no-leader"]
         #[severity(Unready)] Stalled = 402,
         /// The messages of this node do not reach the leader.
+        #[advice = "A firewall or a wrong address blocks one direction."]
+        #[runbook = "nodes-do-not-connect"]
         #[severity(Unready)] Unheard = 403,
         /// Proposals have waited for three election timeouts.
+        #[advice = "The group is overloaded, or proposals are lost on their way to the leader."]
+        #[runbook = "member-lags"]
         #[severity(Unready)] ProposalsWait = 404,
         /// This node has no link to another voter, so an election may fail.
+        #[advice = "Both nodes reach the leader, and serve. A firewall separates them, or one has \
+            moved and needs `raftctl set-address`."]
+        #[runbook = "nodes-do-not-connect"]
         #[severity(Warning)] Unlinked = 405,
         /// The node of a voter runs with another data directory.
+        #[advice = "It has lost its vote, and the group has no leader that could take it back. If \
+            its volume is merely not mounted, mount it."]
+        #[runbook = "no-leader"]
         #[severity(Warning)] MemberEmptied = 406,
 
         // 5xx: the state machine.
         /// The state machine of this node is still opening.
+        #[advice = "This ends when its `open` returns."]
         #[severity(Unready)] Opening = 501,
         /// The state machine of this node is being restored from a snapshot.
+        #[advice = "This ends when its `restore_snapshot` returns."]
         #[severity(Unready)] Restoring = 502,
         /// This node receives a snapshot.
+        #[advice = "It is new, or too far behind to catch up from the log. This ends by itself."]
+        #[runbook = "member-lags"]
         #[severity(Unready)] Receiving = 503,
         /// A snapshot cannot be restored yet.
+        #[advice = "Repair the cause that the detail names. The node retries."]
         #[severity(Unready)] RestoreDelayed = 504,
         /// This node lacks the state of the group.
+        #[advice = "Its snapshot or the files of its state machine are damaged or gone, so it \
+            waits for the state of another member. If no other member has the state, and the group \
+            was not recovered or restored elsewhere since, put the files back and restart the \
+            node."]
+        #[runbook = "node-has-failed"]
         #[severity(Unready)] LostState = 505,
         /// The state machine of this node makes no progress.
+        #[advice = "A callback blocks, and the detail says which. Or other groups, whose `apply` \
+            is slow, hold all of `memory_bytes_max`."]
+        #[runbook = "member-lags"]
         #[severity(Unready)] MachineStuck = 506,
         /// This node is behind.
+        #[advice = "It lacks entries that were committed two election timeouts ago. If this lasts, \
+            its disk, its network or its state machine is too slow for the load."]
+        #[runbook = "member-lags"]
         #[severity(Unready)] Lags = 507,
         /// A comparison has found that the members' states differ.
+        #[advice = "The state machine is not deterministic, or this member's state is damaged. \
+            **Copy the states before you replace any.**"]
+        #[runbook = "state-machine-fails"]
         #[severity(Unready)] StateDiffers = 508,
         /// A callback of the previous state machine still runs, or has abandoned work.
+        #[advice = "The group cannot open its files until that ends. If it lasts, restart the \
+            process."]
         #[severity(Warning)] MachineLingers = 509,
 
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.
+        #[advice = "The node first reads the catalog, which needs a majority of the catalog's \
+            voters."]
+        #[runbook = "no-leader"]
         #[severity(Unready)] CatalogStarting = 601,
         /// The catalog has lost groups, and no node runs them.
+        #[advice = "A recovery has found no state for them, or the catalog has started empty while \
+            its archive has backups. `raftctl restore --all` brings them back from their \
+            backups."]
         #[severity(Warning)] GroupsLost = 602,
         /// The catalog has given this node the group, but the program has started that id itself.
+        #[advice = "The callback `start` must not start a group or a store, and the program must \
+            not start a group of the catalog with `start_group`. Correct the program and restart \
+            it. **Deleting the group in the catalog may delete this replica too.**"]
         #[severity(Unready)] IdInUse = 603,
         /// This node holds a replica that the catalog has not given it, and has stopped it.
+        #[advice = "The group was moved or deleted while this directory was away, or the directory \
+            took no part in a recovery. If you need none of its data, stop the node, run `raftctl \
+            forget-group --force`, and delete the program's state."]
         #[severity(Warning)] NotGiven = 604,
         /// A replica that the catalog has evicted is not deleted yet.
+        #[advice = "The detail has the error, and the node retries. Until it succeeds, the space \
+            stays in use and the group cannot return to this node."]
+        #[runbook = "catalog-is-unsettled"]
         #[severity(Warning)] NotDeleted = 605,
         /// The catalog refuses to create or move groups, for lack of space.
+        #[advice = "Free up space on the nodes that the detail names."]
+        #[runbook = "disk-is-full"]
         #[severity(Warning)] CatalogFull = 606,
 
         // 7xx: the store.
         /// The store refuses writes that need more space.
+        #[advice = "It has reached `quota_bytes`. Reads and deletions still work."]
+        #[runbook = "store-is-full"]
         #[severity(Warning)] StoreFull = 701,
         /// The store refuses new idempotency keys.
+        #[advice = "The keys have reached `idempotency_bytes_max`. This ends when enough of them \
+            expire."]
+        #[runbook = "store-is-full"]
         #[severity(Warning)] IdempotencyFull = 702,
         /// The store grants no locks yet, since it was restored or recovered.
+        #[advice = "A holder from before may still count its lock as valid. This ends after \
+            `lock_ttl_ms_max`."]
         #[severity(Warning)] LocksWithheld = 703,
     }
 }
@@ -327,17 +494,6 @@ impl fmt::Display for Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_kind_links_to_a_section_with_its_severity_and_its_sentence() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/problems.md");
-        let manual = std::fs::read_to_string(path).unwrap();
-        for kind in ProblemKind::ALL {
-            let start = format!("\n### {kind}\n\n*{:?}.* {}", kind.severity(), kind.sentence());
-            assert!(manual.contains(&start), "the manual lacks {start}");
-        }
-        assert_eq!(manual.matches("\n### ").count(), ProblemKind::ALL.len());
-    }
 
     #[test]
     fn a_problem_keeps_its_onset_while_its_detail_changes_and_loses_it_when_it_ends() {

@@ -1,7 +1,7 @@
 //! What members and their leader tell each other, once in each heartbeat and its response.
 //!
 //! These types are the wire format, as postcard. A new field goes at the end, and a new field or
-//! variant needs a feature level: see `docs/format.md`.
+//! variant needs a feature level: see `docs/internals/formats.md`.
 
 use serde::{Deserialize, Serialize};
 

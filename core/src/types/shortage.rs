@@ -1,7 +1,7 @@
 //! Temporary errors of the operating system: which ones they are, and when to retry.
 //!
 //! `os` has their numbers. A full disk is temporary too, but has its own code
-//! and its own handling: see "Space" in `docs/shortages.md`.
+//! and its own handling: see `log/reserve.rs`.
 
 use std::io;
 use std::time::Duration;

@@ -16,7 +16,7 @@ pub const OBJECT_BYTES_MAX: usize = 16 << 20;
 ///
 /// **Threads**: every method may be called from several threads at once, and may block. A node
 /// waits for a call for 30 s, and for `list` for 10 minutes. After that the call may keep running,
-/// but its result is ignored: see `docs/snapshots.md`.
+/// but its result is ignored: see `docs/guides/snapshot-storage.md`.
 /// **Durability**: puts and removals must be durable when a later `sync` returns.
 /// **Errors**: a storage that fails or blocks only delays snapshots. The library checks every
 /// object that it reads, and tries again later or asks another member. But a snapshot is the only

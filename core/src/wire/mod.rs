@@ -1,4 +1,5 @@
-//! The protocol between nodes: frames, handshake and messages. See `docs/format.md`, section
+//! The protocol between nodes: frames, handshake and messages. See `docs/internals/formats.md`,
+//! section
 //! *Wire*.
 //!
 //! Everything here converts bytes to values or back, without sockets, threads or clocks. Received

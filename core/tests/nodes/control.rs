@@ -15,7 +15,7 @@ fn connect(folder: &Folder) -> Box<dyn Stream> {
     libraft::os::local::connect(&folder.node(1), "control", TIMEOUT).unwrap()
 }
 
-/// Sends a message in one frame, as `docs/format.md` describes it.
+/// Sends a message in one frame, as `docs/internals/formats.md` describes it.
 fn send(stream: &mut dyn Stream, message: &[u8]) {
     let header = [&7u64.to_le_bytes()[..], &(message.len() as u32).to_le_bytes(), &[1]].concat();
     stream.write(&[&header[..], message].concat(), TIMEOUT).unwrap();

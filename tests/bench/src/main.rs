@@ -1,4 +1,4 @@
-//! The benchmarks of groups and snapshots: see docs/performance.md.
+//! The benchmarks of groups and snapshots: see docs/internals/benchmarks.md.
 
 mod groups;
 mod snapshots;

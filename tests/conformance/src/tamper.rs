@@ -12,8 +12,8 @@ pub fn damage(path: &Path) -> Outcome<()> {
     Ok(std::fs::write(path, bytes)?)
 }
 
-/// Gives an identity file the format version of a future libraft. See docs/format.md: the version
-/// is at offset 8, and the last four bytes are a CRC-32C of the others.
+/// Gives an identity file the format version of a future libraft. See docs/internals/formats.md:
+/// the version is at offset 8, and the last four bytes are a CRC-32C of the others.
 pub fn renew(path: &Path) -> Outcome<()> {
     let mut bytes = std::fs::read(path)?;
     let length = bytes.len();

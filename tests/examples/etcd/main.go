@@ -1,5 +1,6 @@
 // Runs etcd's own judges against examples/etcd, or against etcd as a control, and measures the two
-// side by side. Start it with tests/examples/etcd/run. docs/testing.md describes the judges.
+// side by side. Start it with tests/examples/etcd/run. docs/internals/testing.md describes the
+// judges.
 package main
 
 import (

@@ -33,8 +33,16 @@ class Count(libraft.StateMachine):
 with libraft.Node.open(
     cluster="metrics", node_id=number, directory=directory, listen_address=members[number], cluster_key=key
 ) as node:
-    archive = libraft.DirectoryStorage(os.path.join(os.path.dirname(directory), "backups"))
-    group = node.start_group(1, Count(), initial_members=members, backup_to=archive)
+    archive_path = os.path.join(os.path.dirname(directory), "backups")
+    group = node.start_group(
+        1,
+        Count(),
+        initial_members=members,
+        backup_to=libraft.DirectoryStorage(archive_path),
+        backup_interval_ms=3_600_000,  # the default
+        retained_backups=24,
+        retained_backup_days=30,
+    )
     store = node.start_store(2, initial_members=members)
 
     class Metrics(BaseHTTPRequestHandler):

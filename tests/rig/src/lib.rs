@@ -1,7 +1,7 @@
 //! The rig for clusters of processes, shared by the tests, the demo and the benchmarks.
 //!
 //! The rig owns processes, ports and log files. Its user supplies the command that runs a node, and
-//! speaks that program's protocol. See docs/testing.md.
+//! speaks that program's protocol. See docs/internals/testing.md.
 
 pub mod bench;
 mod cluster;

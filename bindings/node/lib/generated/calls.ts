@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 import { call, submit, submitWithOptions } from '../call';
 import { Handle, register } from '../handle';
@@ -351,7 +351,7 @@ export class Change extends Handle {
 
 /**
  * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. See
- * `docs/clients.md`.
+ * `docs/guides/clients.md`.
  *
  * A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up its
  * replica, the client finds another. It repeats a query, and any call that was rejected, until the
@@ -394,7 +394,7 @@ export abstract class ClientCalls extends Handle {
 
 /**
  * A replicated key-value store with revisions, transactions, watches, leases and locks. Keys and
- * values are bytes, and text is stored as UTF-8. See `docs/store.md`.
+ * values are bytes, and text is stored as UTF-8. See `docs/guides/store.md`.
  *
  * A call waits through elections, and retries where that is safe, until its timeout: by default
  * `proposalTimeoutMs`. A write may then have an unknown outcome. One with an `idempotencyKey` can
@@ -782,7 +782,7 @@ export abstract class LockCalls extends Handle {
 
 /**
  * Experimental: this may change in any release. The catalog of a cluster, which creates, moves and
- * deletes groups while the cluster runs. See `docs/groups.md`.
+ * deletes groups while the cluster runs. See `docs/guides/groups.md`.
  *
  * Any node can make any call, if a majority of the catalog's voters runs. A call fails if it makes
  * no progress for `proposalTimeoutMs`; by default it has no other timeout. After an error with an

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 /** The cause of an error. */
 export const Code = {
@@ -29,7 +29,7 @@ export const Code = {
   FORKED: 'FORKED',
   /**
    * The address to listen on is not loopback, and connections are neither encrypted nor
-   * authenticated. Set `insecureTransport` to allow this.
+   * authenticated. Set `clusterKey` or `certificate`, or allow this with `insecureTransport`.
    */
   INSECURE_ADDRESS: 'INSECURE_ADDRESS',
   /** This kind of state machine, or this build of the library, does not support the operation. */
@@ -68,7 +68,7 @@ export const Code = {
    * The group is still forming: some of its initial members have not connected to each other yet.
    */
   FORMING: 'FORMING',
-  /** There is no such group on this node. For a client, on any node. */
+  /** There is no such group on this node. A client gets this code if no node has the group. */
   GROUP_NOT_FOUND: 'GROUP_NOT_FOUND',
   /** The group already runs on this node. */
   GROUP_EXISTS: 'GROUP_EXISTS',
@@ -82,8 +82,8 @@ export const Code = {
   /** The node is not a member of the group. */
   UNKNOWN_MEMBER: 'UNKNOWN_MEMBER',
   /**
-   * The only initial member is another node, or the initial members contradict the data directory.
-   * Or they name only this node, and the group has other members, or is asked to add one.
+   * `initialMembers` contradicts the data directory, or names only another node. Or it names only
+   * this node, while the group has other members or is asked to add one.
    */
   INITIAL_MEMBERS_CONFLICT: 'INITIAL_MEMBERS_CONFLICT',
   /**

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 import type { AnyLease, Bytes, Compare, Id, InitialMembers, Operation, Storage } from '../index';
 
@@ -29,8 +29,8 @@ export interface NodeOptions {
    */
   advertisedAddress?: string | undefined;
   /**
-   * The length of a tick. `electionTicks` and `heartbeatTicks` count these ticks. By default 100
-   * ms; from 1 ms to 1 min.
+   * The length of a tick. `electionTicks` and `heartbeatTicks` count these ticks. The election
+   * timeout is `tickMs` times `electionTicks`. By default 100 ms; from 1 ms to 1 min.
    */
   tickMs?: number | undefined;
   /**
@@ -56,16 +56,16 @@ export interface NodeOptions {
    */
   segmentBytes?: number | undefined;
   /**
-   * The journal takes at most this many times `segmentBytes` on the disk. When it is full, the
-   * library moves the entries that are still needed from the oldest segment to the checkpoint
-   * store, and reuses the segment. A burst of more than a quarter of a segment may exceed the limit
-   * until that is done. By default 8; from 2 to 4,096.
+   * The journal takes at most this many times `segmentBytes` on the disk, except briefly after a
+   * large burst. When it is full, the library moves the entries that are still needed from the
+   * oldest segment to the checkpoint store, and reuses the segment. By default 8; from 2 to 4,096.
    */
   segmentsMax?: number | undefined;
   /**
-   * How much free space the journal leaves on its disk when it grows; with the default segments, at
-   * least 40 MiB. The log also allocates a reserve of about 60 MiB. When space runs out, proposals
-   * fail with `NO_SPACE`. The disk must have at least 256 MiB. By default 64 MiB.
+   * How much free space the journal leaves on its disk when it grows. When space runs out,
+   * proposals fail with `NO_SPACE`. With the default segments, a value below 40 MiB counts as 40
+   * MiB. The log also allocates a reserve of about 60 MiB, and the disk must have at least 256 MiB.
+   * By default 64 MiB.
    */
   freeBytesMin?: number | undefined;
   /**
@@ -126,22 +126,21 @@ export interface NodeOptions {
    */
   clusterKeys?: readonly string[] | undefined;
   /**
-   * How many snapshots this node sends at a time, and how many it receives. Each takes a thread and
-   * up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One peer
-   * gets at most half of them, or three quarters for groups that need it for their quorum. By
-   * default 8; from 1 to 256.
+   * How many snapshots this node sends at a time, and how many it receives. Each transfer takes a
+   * thread and up to 64 MiB of memory. A single peer gets only a share of them. By default 8; from
+   * 1 to 256.
    */
   snapshotTransfersMax?: number | undefined;
   /**
-   * The limit on the entry caches, pending proposals and unapplied entries of all groups together.
-   * A quarter is for this node's pending proposals, and a thirty-second for caches. A group may
-   * hold half of what the others leave, within its own limits, so a busy one does not starve a
-   * quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+   * The limit on the memory for the entry caches, pending proposals and unapplied entries of all
+   * groups together. A quarter of it is for this node's pending proposals. Each group gets only a
+   * share, so a busy group does not starve a quiet one. The memory of the state machines does not
+   * count. By default 2 GiB; from 1 MiB to 1,024 TiB.
    */
   memoryBytesMax?: number | undefined;
   /**
-   * How many clients of other hosts may be connected to this node's port. Each takes a file
-   * descriptor, and may connect to every node. With 0, the node serves none. Without `clusterKey`
+   * How many remote clients may be connected to this node's port at a time. With 0, the node serves
+   * none. Each client takes a file descriptor, and may connect to every node. Without `clusterKey`
    * or `certificate`, every client is an admin. By default 0; from 0 to 65,536.
    */
   clientsMax?: number | undefined;
@@ -156,12 +155,13 @@ export interface GroupOptions {
   groupId: Id;
   /**
    * The members that form the group. Give each of them the same full list, in any order, at every
-   * start. The group serves no calls until all of them have started. A single-member list is for a
-   * group that stays on one node: it refuses further members, and a group that has other members
-   * does not start with it. To grow such a group, start it without a list. With an empty list, the
-   * group resumes from the data directory, or waits until another member adds this node. Once the
-   * group has formed, its membership comes from the data directory, and this list only helps to
-   * locate the members. This way, all nodes can move to new addresses at the same time.
+   * start. The group serves no calls until all of them have started. Once it has formed, its
+   * membership comes from the data directory, and this list only supplies addresses.
+   *
+   * With an empty list, the group resumes from the data directory, or waits until another member
+   * adds this node. A list of one member is for a group that stays on one node: the group refuses
+   * further members, and does not start if it has any. To grow such a group, start it without a
+   * list.
    */
   initialMembers?: InitialMembers | undefined;
   /** The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB. */
@@ -198,16 +198,16 @@ export interface GroupOptions {
    */
   snapshotEntries?: number | undefined;
   /**
-   * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter of
-   * the journal (`segmentBytes` times `segmentsMax`), and less on a small disk. It comes sooner if
-   * the logs of all groups exceed the node's budget. 0 means that the size of the log never
-   * triggers one. By default 128 MiB.
+   * An automatic snapshot is taken after this many bytes of log. It comes sooner if that is more
+   * than a quarter of the journal (`segmentBytes` times `segmentsMax`), if the disk is small, or if
+   * the logs of all groups together grow too large. 0 means that the size of the log never triggers
+   * one. By default 128 MiB.
    */
   snapshotLogBytes?: number | undefined;
   /**
    * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
-   * follower needs no snapshot. Their size is limited to `snapshotLogBytes`, and by the node's
-   * budget for logs. By default 10,000.
+   * follower needs no snapshot. Fewer stay if they exceed `snapshotLogBytes`, or if the logs of all
+   * groups together grow too large. By default 10,000.
    */
   retainedEntries?: number | undefined;
   /**
@@ -216,10 +216,9 @@ export interface GroupOptions {
    */
   proposalTimeoutMs?: number | undefined;
   /**
-   * How long the state machine or the storage may keep a snapshot transfer waiting. After that, the
-   * transfer is retried, and resumes where it stopped. A transfer that makes progress has no time
-   * limit. A snapshot into the node's own storage counts as failed while its save or `sync` has
-   * made no progress for this long. By default 10 min; from 1 ms to 365 days.
+   * How long the state machine or the storage may keep a snapshot waiting without progress. After
+   * that, a save counts as failed, and a transfer is retried and resumes where it stopped. A
+   * snapshot that makes progress has no time limit. By default 10 min; from 1 ms to 365 days.
    */
   snapshotTransferTimeoutMs?: number | undefined;
   /**
@@ -229,16 +228,16 @@ export interface GroupOptions {
    */
   snapshotRestoreTimeoutMs?: number | undefined;
   /**
-   * The leader transfers leadership to the member with the highest priority, as soon as that member
-   * is healthy and has caught up, and no snapshot is being sent. If it has repeatedly failed to
-   * supply other members, the leader first waits for up to 64 election timeouts. The target of a
-   * requested transfer keeps the leadership, whatever its priority. By default 0.
+   * The leader transfers leadership to the member with the highest priority, once that member is
+   * healthy and has caught up. The target of a requested transfer keeps the leadership, whatever
+   * its priority. By default 0.
    */
   priority?: bigint | number | undefined;
   /**
    * A new group begins with the newest backup in this archive, which may be of another cluster.
-   * Give it to all initial members. It is ignored once the group exists, and if `backupTo` has
-   * another backup as its newest. A group with `backupTo` does not need it: see that option.
+   * Give it to all initial members. It is ignored once the group exists, or if the newest backup in
+   * `backupTo` is a different one. To restore a group from its own `backupTo`, use `raftctl
+   * restore` instead.
    */
   restoreFrom?: Storage | undefined;
   /**
@@ -301,10 +300,10 @@ export interface GroupOptions {
    */
   backupIntervalMs?: number | undefined;
   /**
-   * At least this many of the newest backups stay in `backupTo`. Once a newer backup has been
-   * verified, the chains are removed in which neither this option nor `retainedBackupDays` keeps
-   * one. Backups of other formations of the group are never removed. If both options are 0, all
-   * backups stay. By default 0; from 0 to 100,000.
+   * At least this many of the newest backups stay in `backupTo`. Older ones are removed once a
+   * newer backup has been verified, unless `retainedBackupDays` keeps them or a backup that stays
+   * builds on them. Backups from before a restore, a recovery or a deletion of the group are never
+   * removed. If both options are 0, all backups stay. By default 0; from 0 to 100,000.
    */
   retainedBackups?: number | undefined;
   /**

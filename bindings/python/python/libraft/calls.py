@@ -1,4 +1,4 @@
-# Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+# Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 # mypy: disable-error-code="no-any-return"
 """The classes and functions that call the library."""
@@ -78,7 +78,8 @@ class Node(idioms.NodeIdioms):
             advertised_address: The address that other nodes connect to, if it differs from the
                 address that this node listens on.
             tick_ms: The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks.
-                By default 100 ms; from 1 ms to 1 min.
+                The election timeout is `tick_ms` times `election_ticks`. By default 100 ms; from 1
+                ms to 1 min.
             election_ticks: How many ticks a follower waits for a heartbeat before it starts an
                 election. The actual time is random, between this value and twice this value, so
                 that followers do not all start elections at once. By default 10; from 2 to 100,000.
@@ -90,15 +91,14 @@ class Node(idioms.NodeIdioms):
             segment_bytes: The maximum size of a journal segment. The journal holds the log of all
                 groups, and a segment is one of its files. Segments are smaller while the log is
                 small, and on a small disk. By default 64 MiB; from 1 MiB to 1 GiB.
-            segments_max: The journal takes at most this many times `segment_bytes` on the disk.
-                When it is full, the library moves the entries that are still needed from the oldest
-                segment to the checkpoint store, and reuses the segment. A burst of more than a
-                quarter of a segment may exceed the limit until that is done. By default 8; from 2
-                to 4,096.
-            free_bytes_min: How much free space the journal leaves on its disk when it grows; with
-                the default segments, at least 40 MiB. The log also allocates a reserve of about 60
-                MiB. When space runs out, proposals fail with Code.NO_SPACE. The disk must have at
-                least 256 MiB. By default 64 MiB.
+            segments_max: The journal takes at most this many times `segment_bytes` on the disk,
+                except briefly after a large burst. When it is full, the library moves the entries
+                that are still needed from the oldest segment to the checkpoint store, and reuses
+                the segment. By default 8; from 2 to 4,096.
+            free_bytes_min: How much free space the journal leaves on its disk when it grows. When
+                space runs out, proposals fail with Code.NO_SPACE. With the default segments, a
+                value below 40 MiB counts as 40 MiB. The log also allocates a reserve of about 60
+                MiB, and the disk must have at least 256 MiB. By default 64 MiB.
             insecure_transport: Allows the node to listen on an address that is not loopback without
                 `cluster_key` or `certificate`. Then connections are neither encrypted nor
                 authenticated: anyone who can reach the port can read and change the data. By
@@ -130,23 +130,21 @@ class Node(idioms.NodeIdioms):
             cluster_keys: Replaces `cluster_key` during key rotation: up to 16 keys. The node
                 authenticates with the first, and accepts nodes that have any of them.
             snapshot_transfers_max: How many snapshots this node sends at a time, and how many it
-                receives. Each takes a thread and up to 64 MiB, and each that an on-disk state
-                machine sends holds a view of its state. One peer gets at most half of them, or
-                three quarters for groups that need it for their quorum. By default 8; from 1 to
-                256.
+                receives. Each transfer takes a thread and up to 64 MiB of memory. A single peer
+                gets only a share of them. By default 8; from 1 to 256.
             connector: Experimental: opens all connections to other nodes, for example through a
                 proxy or the port of an HTTP server. It gets a node's id and address, and returns a
                 connected socket. It requires `cluster_key` or `certificate`. See
-                `docs/connections.md`.
-            memory_bytes_max: The limit on the entry caches, pending proposals and unapplied entries
-                of all groups together. A quarter is for this node's pending proposals, and a
-                thirty-second for caches. A group may hold half of what the others leave, within its
-                own limits, so a busy one does not starve a quiet one. By default 2 GiB; from 1 MiB
+                `docs/guides/connections.md`.
+            memory_bytes_max: The limit on the memory for the entry caches, pending proposals and
+                unapplied entries of all groups together. A quarter of it is for this node's pending
+                proposals. Each group gets only a share, so a busy group does not starve a quiet
+                one. The memory of the state machines does not count. By default 2 GiB; from 1 MiB
                 to 1,024 TiB.
-            clients_max: How many clients of other hosts may be connected to this node's port. Each
-                takes a file descriptor, and may connect to every node. With 0, the node serves
-                none. Without `cluster_key` or `certificate`, every client is an admin. By default
-                0; from 0 to 65,536.
+            clients_max: How many remote clients may be connected to this node's port at a time.
+                With 0, the node serves none. Each client takes a file descriptor, and may connect
+                to every node. Without `cluster_key` or `certificate`, every client is an admin. By
+                default 0; from 0 to 65,536.
         """
         options = {
             "cluster": cluster,
@@ -222,12 +220,11 @@ class Node(idioms.NodeIdioms):
             group_id: The group's id within the cluster. From 1 to 2^62 - 1.
             initial_members: The members that form the group. Give each of them the same full list,
                 in any order, at every start. The group serves no calls until all of them have
-                started. A single-member list is for a group that stays on one node: it refuses
-                further members, and a group that has other members does not start with it. To grow
-                such a group, start it without a list. With an empty list, the group resumes from
-                the data directory, or waits until another member adds this node. Once the group has
-                formed, its membership comes from the data directory, and this list only helps to
-                locate the members. This way, all nodes can move to new addresses at the same time.
+                started. Once it has formed, its membership comes from the data directory, and this
+                list only supplies addresses. With an empty list, the group resumes from the data
+                directory, or waits until another member adds this node. A list of one member is for
+                a group that stays on one node: the group refuses further members, and does not
+                start if it has any. To grow such a group, start it without a list.
             proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
                 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
@@ -244,34 +241,31 @@ class Node(idioms.NodeIdioms):
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
                 the entry count never triggers one. By default 100,000.
-            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
-                limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-                and less on a small disk. It comes sooner if the logs of all groups exceed the
-                node's budget. 0 means that the size of the log never triggers one. By default 128
-                MiB.
+            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
+                comes sooner if that is more than a quarter of the journal (`segment_bytes` times
+                `segments_max`), if the disk is small, or if the logs of all groups together grow
+                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
-                a slightly lagging follower needs no snapshot. Their size is limited to
-                `snapshot_log_bytes`, and by the node's budget for logs. By default 10,000.
+                a slightly lagging follower needs no snapshot. Fewer stay if they exceed
+                `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
+                default 10,000.
             proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
                 calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
-                snapshot transfer waiting. After that, the transfer is retried, and resumes where it
-                stopped. A transfer that makes progress has no time limit. A snapshot into the
-                node's own storage counts as failed while its save or `sync` has made no progress
-                for this long. By default 10 min; from 1 ms to 365 days.
+                snapshot waiting without progress. After that, a save counts as failed, and a
+                transfer is retried and resumes where it stopped. A snapshot that makes progress has
+                no time limit. By default 10 min; from 1 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
                 the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
                 restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
                 days.
-            priority: The leader transfers leadership to the member with the highest priority, as
-                soon as that member is healthy and has caught up, and no snapshot is being sent. If
-                it has repeatedly failed to supply other members, the leader first waits for up to
-                64 election timeouts. The target of a requested transfer keeps the leadership,
-                whatever its priority. By default 0.
+            priority: The leader transfers leadership to the member with the highest priority, once
+                that member is healthy and has caught up. The target of a requested transfer keeps
+                the leadership, whatever its priority. By default 0.
             restore_from: A new group begins with the newest backup in this archive, which may be of
                 another cluster. Give it to all initial members. It is ignored once the group
-                exists, and if `backup_to` has another backup as its newest. A group with
-                `backup_to` does not need it: see that option.
+                exists, or if the newest backup in `backup_to` is a different one. To restore a
+                group from its own `backup_to`, use `raftctl restore` instead.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -308,11 +302,11 @@ class Node(idioms.NodeIdioms):
                 restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
-                newer backup has been verified, the chains are removed in which neither this option
-                nor `retained_backup_days` keeps one. Backups of other formations of the group are
-                never removed. If both options are 0, all backups stay. By default 0; from 0 to
-                100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Older
+                ones are removed once a newer backup has been verified, unless
+                `retained_backup_days` keeps them or a backup that stays builds on them. Backups
+                from before a restore, a recovery or a deletion of the group are never removed. If
+                both options are 0, all backups stay. By default 0; from 0 to 100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -389,12 +383,11 @@ class Node(idioms.NodeIdioms):
             group_id: The group's id within the cluster. From 1 to 2^62 - 1.
             initial_members: The members that form the group. Give each of them the same full list,
                 in any order, at every start. The group serves no calls until all of them have
-                started. A single-member list is for a group that stays on one node: it refuses
-                further members, and a group that has other members does not start with it. To grow
-                such a group, start it without a list. With an empty list, the group resumes from
-                the data directory, or waits until another member adds this node. Once the group has
-                formed, its membership comes from the data directory, and this list only helps to
-                locate the members. This way, all nodes can move to new addresses at the same time.
+                started. Once it has formed, its membership comes from the data directory, and this
+                list only supplies addresses. With an empty list, the group resumes from the data
+                directory, or waits until another member adds this node. A list of one member is for
+                a group that stays on one node: the group refuses further members, and does not
+                start if it has any. To grow such a group, start it without a list.
             proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
                 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
@@ -411,34 +404,31 @@ class Node(idioms.NodeIdioms):
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
                 the entry count never triggers one. By default 100,000.
-            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
-                limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-                and less on a small disk. It comes sooner if the logs of all groups exceed the
-                node's budget. 0 means that the size of the log never triggers one. By default 128
-                MiB.
+            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
+                comes sooner if that is more than a quarter of the journal (`segment_bytes` times
+                `segments_max`), if the disk is small, or if the logs of all groups together grow
+                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
-                a slightly lagging follower needs no snapshot. Their size is limited to
-                `snapshot_log_bytes`, and by the node's budget for logs. By default 10,000.
+                a slightly lagging follower needs no snapshot. Fewer stay if they exceed
+                `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
+                default 10,000.
             proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
                 calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
-                snapshot transfer waiting. After that, the transfer is retried, and resumes where it
-                stopped. A transfer that makes progress has no time limit. A snapshot into the
-                node's own storage counts as failed while its save or `sync` has made no progress
-                for this long. By default 10 min; from 1 ms to 365 days.
+                snapshot waiting without progress. After that, a save counts as failed, and a
+                transfer is retried and resumes where it stopped. A snapshot that makes progress has
+                no time limit. By default 10 min; from 1 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
                 the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
                 restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
                 days.
-            priority: The leader transfers leadership to the member with the highest priority, as
-                soon as that member is healthy and has caught up, and no snapshot is being sent. If
-                it has repeatedly failed to supply other members, the leader first waits for up to
-                64 election timeouts. The target of a requested transfer keeps the leadership,
-                whatever its priority. By default 0.
+            priority: The leader transfers leadership to the member with the highest priority, once
+                that member is healthy and has caught up. The target of a requested transfer keeps
+                the leadership, whatever its priority. By default 0.
             restore_from: A new group begins with the newest backup in this archive, which may be of
                 another cluster. Give it to all initial members. It is ignored once the group
-                exists, and if `backup_to` has another backup as its newest. A group with
-                `backup_to` does not need it: see that option.
+                exists, or if the newest backup in `backup_to` is a different one. To restore a
+                group from its own `backup_to`, use `raftctl restore` instead.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -475,11 +465,11 @@ class Node(idioms.NodeIdioms):
                 restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
-                newer backup has been verified, the chains are removed in which neither this option
-                nor `retained_backup_days` keeps one. Backups of other formations of the group are
-                never removed. If both options are 0, all backups stay. By default 0; from 0 to
-                100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Older
+                ones are removed once a newer backup has been verified, unless
+                `retained_backup_days` keeps them or a backup that stays builds on them. Backups
+                from before a restore, a recovery or a deletion of the group are never removed. If
+                both options are 0, all backups stay. By default 0; from 0 to 100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -552,12 +542,11 @@ class Node(idioms.NodeIdioms):
             group_id: The group's id within the cluster. From 1 to 2^62 - 1.
             initial_members: The members that form the group. Give each of them the same full list,
                 in any order, at every start. The group serves no calls until all of them have
-                started. A single-member list is for a group that stays on one node: it refuses
-                further members, and a group that has other members does not start with it. To grow
-                such a group, start it without a list. With an empty list, the group resumes from
-                the data directory, or waits until another member adds this node. Once the group has
-                formed, its membership comes from the data directory, and this list only helps to
-                locate the members. This way, all nodes can move to new addresses at the same time.
+                started. Once it has formed, its membership comes from the data directory, and this
+                list only supplies addresses. With an empty list, the group resumes from the data
+                directory, or waits until another member adds this node. A list of one member is for
+                a group that stays on one node: the group refuses further members, and does not
+                start if it has any. To grow such a group, start it without a list.
             proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
                 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
@@ -574,34 +563,31 @@ class Node(idioms.NodeIdioms):
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
                 the entry count never triggers one. By default 100,000.
-            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
-                limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-                and less on a small disk. It comes sooner if the logs of all groups exceed the
-                node's budget. 0 means that the size of the log never triggers one. By default 128
-                MiB.
+            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
+                comes sooner if that is more than a quarter of the journal (`segment_bytes` times
+                `segments_max`), if the disk is small, or if the logs of all groups together grow
+                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
-                a slightly lagging follower needs no snapshot. Their size is limited to
-                `snapshot_log_bytes`, and by the node's budget for logs. By default 10,000.
+                a slightly lagging follower needs no snapshot. Fewer stay if they exceed
+                `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
+                default 10,000.
             proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
                 calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
-                snapshot transfer waiting. After that, the transfer is retried, and resumes where it
-                stopped. A transfer that makes progress has no time limit. A snapshot into the
-                node's own storage counts as failed while its save or `sync` has made no progress
-                for this long. By default 10 min; from 1 ms to 365 days.
+                snapshot waiting without progress. After that, a save counts as failed, and a
+                transfer is retried and resumes where it stopped. A snapshot that makes progress has
+                no time limit. By default 10 min; from 1 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
                 the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
                 restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
                 days.
-            priority: The leader transfers leadership to the member with the highest priority, as
-                soon as that member is healthy and has caught up, and no snapshot is being sent. If
-                it has repeatedly failed to supply other members, the leader first waits for up to
-                64 election timeouts. The target of a requested transfer keeps the leadership,
-                whatever its priority. By default 0.
+            priority: The leader transfers leadership to the member with the highest priority, once
+                that member is healthy and has caught up. The target of a requested transfer keeps
+                the leadership, whatever its priority. By default 0.
             restore_from: A new group begins with the newest backup in this archive, which may be of
                 another cluster. Give it to all initial members. It is ignored once the group
-                exists, and if `backup_to` has another backup as its newest. A group with
-                `backup_to` does not need it: see that option.
+                exists, or if the newest backup in `backup_to` is a different one. To restore a
+                group from its own `backup_to`, use `raftctl restore` instead.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -638,11 +624,11 @@ class Node(idioms.NodeIdioms):
                 restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
-                newer backup has been verified, the chains are removed in which neither this option
-                nor `retained_backup_days` keeps one. Backups of other formations of the group are
-                never removed. If both options are 0, all backups stay. By default 0; from 0 to
-                100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Older
+                ones are removed once a newer backup has been verified, unless
+                `retained_backup_days` keeps them or a backup that stays builds on them. Backups
+                from before a restore, a recovery or a deletion of the group are never removed. If
+                both options are 0, all backups stay. By default 0; from 0 to 100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -995,7 +981,7 @@ class Change(Handle):
 
 class Client(idioms.ClientIdioms):
     """Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote.
-    See `docs/clients.md`.
+    See `docs/guides/clients.md`.
 
     A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up
     its replica, the client finds another. It repeats a query, and any call that was rejected,
@@ -1043,7 +1029,7 @@ class AsyncClient(idioms.AsyncClientIdioms):
     """A `Client` for `asyncio`.
 
     Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. See
-    `docs/clients.md`.
+    `docs/guides/clients.md`.
 
     A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up
     its replica, the client finds another. It repeats a query, and any call that was rejected,
@@ -1095,7 +1081,7 @@ class AsyncClient(idioms.AsyncClientIdioms):
 
 class Store(idioms.StoreIdioms):
     """A replicated key-value store with revisions, transactions, watches, leases and locks. Keys
-    and values are bytes, and text is stored as UTF-8. See `docs/store.md`.
+    and values are bytes, and text is stored as UTF-8. See `docs/guides/store.md`.
 
     A call waits through elections, and retries where that is safe, until its timeout: by default
     `proposal_timeout_ms`. A write may then have an unknown outcome. One with an
@@ -1502,7 +1488,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
     """A `Store` for `asyncio`.
 
     A replicated key-value store with revisions, transactions, watches, leases and locks. Keys
-    and values are bytes, and text is stored as UTF-8. See `docs/store.md`.
+    and values are bytes, and text is stored as UTF-8. See `docs/guides/store.md`.
 
     A call waits through elections, and retries where that is safe, until its timeout: by default
     `proposal_timeout_ms`. A write may then have an unknown outcome. One with an
@@ -2245,7 +2231,7 @@ class AsyncLock(idioms.AsyncLockIdioms):
 
 class Catalog(Handle):
     """Experimental: this may change in any release. The catalog of a cluster, which creates,
-    moves and deletes groups while the cluster runs. See `docs/groups.md`.
+    moves and deletes groups while the cluster runs. See `docs/guides/groups.md`.
 
     Any node can make any call, if a majority of the catalog's voters runs. A call fails if it
     makes no progress for `proposal_timeout_ms`; by default it has no other timeout. After an

@@ -1,4 +1,4 @@
-# Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+# Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 """What calls return: enums and dataclasses."""
 
@@ -211,7 +211,7 @@ class Code(enum.IntEnum):
     """
     INSECURE_ADDRESS = 109
     """The address to listen on is not loopback, and connections are neither encrypted nor
-    authenticated. Set `insecure_transport` to allow this.
+    authenticated. Set `cluster_key` or `certificate`, or allow this with `insecure_transport`.
     """
     UNSUPPORTED = 110
     """This kind of state machine, or this build of the library, does not support the operation."""
@@ -244,7 +244,7 @@ class Code(enum.IntEnum):
     yet.
     """
     GROUP_NOT_FOUND = 301
-    """There is no such group on this node. For a client, on any node."""
+    """There is no such group on this node. A client gets this code if no node has the group."""
     GROUP_EXISTS = 302
     """The group already runs on this node."""
     MEMBERSHIP_INVALID = 303
@@ -256,9 +256,8 @@ class Code(enum.IntEnum):
     UNKNOWN_MEMBER = 305
     """The node is not a member of the group."""
     INITIAL_MEMBERS_CONFLICT = 306
-    """The only initial member is another node, or the initial members contradict the data
-    directory. Or they name only this node, and the group has other members, or is asked to add
-    one.
+    """`initial_members` contradicts the data directory, or names only another node. Or it names
+    only this node, while the group has other members or is asked to add one.
     """
     REMOVED = 307
     """This replica was removed from the group. If its node is added again, the replica resumes

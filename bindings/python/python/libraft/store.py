@@ -1,4 +1,4 @@
-# Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+# Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 """A replicated key-value store with etcd's data model. The calls of `Store` block, and those of
 `AsyncStore` are awaited.

@@ -6,7 +6,7 @@ use libraft::{GroupId, NodeId, Pending};
 use super::{Group, WAIT_TIMEOUT};
 
 /// Experimental: this may change in any release. The catalog of a cluster, which creates, moves and
-/// deletes groups while the cluster runs. See `docs/groups.md`.
+/// deletes groups while the cluster runs. See `docs/guides/groups.md`.
 ///
 /// Any node can make any call, if a majority of the catalog's voters runs. A call fails if it makes
 /// no progress for `proposal_timeout_ms`; by default it has no other timeout. After an error with

@@ -8,7 +8,7 @@ use super::Change;
 use crate::open::Open;
 
 /// Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. See
-/// `docs/clients.md`.
+/// `docs/guides/clients.md`.
 ///
 /// A call goes to a member that is ready. If that one dies, hangs, loses its leader or gives up its
 /// replica, the client finds another. It repeats a query, and any call that was rejected, until the

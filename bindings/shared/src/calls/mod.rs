@@ -1,4 +1,4 @@
-//! The calls of all languages, with their documentation: see `docs/interface.md`.
+//! The calls of all languages, with their documentation: see `docs/internals/interface.md`.
 //!
 //! Each public function in these files is a call. One that returns a `Pending` takes time, and gets
 //! a timeout and a cancellation in each language. Attributes change what is generated:

@@ -14,7 +14,7 @@ use crate::open::Open;
 use crate::reader::{Reader, NO_EVENT};
 
 /// A replicated key-value store with revisions, transactions, watches, leases and locks. Keys and
-/// values are bytes, and text is stored as UTF-8. See `docs/store.md`.
+/// values are bytes, and text is stored as UTF-8. See `docs/guides/store.md`.
 ///
 /// A call waits through elections, and retries where that is safe, until its timeout: by default
 /// `proposal_timeout_ms`. A write may then have an unknown outcome. One with an `idempotency_key`

@@ -1,4 +1,4 @@
-//! Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+//! Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 /// The names that differ: in Rust, Node.js and Java. Sorted by the first.
 pub const NAMES: &[[&str; 3]] = &[

@@ -16,7 +16,7 @@
 //! | `messages.rs` | the requests and answers |
 //! | `link.rs` | messages in frames, on any [`Stream`](crate::os::stream::Stream) |
 //!
-//! `docs/format.md` has the bytes.
+//! `docs/internals/formats.md` has the bytes.
 
 mod answers;
 mod caller;

@@ -415,7 +415,7 @@ impl<C> Replica<C> {
 }
 
 /// Messages from peers. A message is accepted only if its formation, both raft ids and both
-/// incarnations match: see "Identity" in `docs/protocol.md`.
+/// incarnations match: see "Identity" in `docs/internals/protocol.md`.
 impl<C> Replica<C> {
     fn on_message(&mut self, peer: PeerIdentity, envelope: Envelope) -> Result<()> {
         let Envelope { group_id, formation, from, to, to_incarnation, ref body } = envelope;
@@ -808,7 +808,7 @@ impl<C> Replica<C> {
             self.accept_offered_state();
         } else if is_named {
             // A follower may have sent it to replace a lost state. The leader needs the answer, or
-            // it would send its own: see "lost its state" in `docs/protocol.md`.
+            // it would send its own: see "lost its state" in `docs/internals/protocol.md`.
             let is_stored = membership.last_user_index.is_none();
             let leader_has_it = term == consensus.term() && (is_stored || snapshot.term == term);
             let leader = Some(consensus.leader()).filter(|it| leader_has_it && *it != RaftId::NONE);

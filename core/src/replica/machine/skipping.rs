@@ -254,8 +254,8 @@ impl Distrust {
 impl From<Distrust> for Error {
     fn from(reason: Distrust) -> Error {
         let message = format!(
-            "the state machine's state {} (if that is so on every member, see \"When no member \
-             can apply a command\" in docs/operations.md)",
+            "the state machine's state {} (if that is so on every member, see \
+             docs/runbooks/state-machine-fails.md)",
             reason.describe()
         );
         Error::rejected(Code::RestoreFailed, message)

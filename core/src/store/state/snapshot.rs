@@ -1,4 +1,4 @@
-//! The state as a stream of bytes. `docs/format.md` describes it.
+//! The state as a stream of bytes. `docs/internals/formats.md` describes it.
 //!
 //! Members that have applied the same entries write the same bytes, so their states can be
 //! compared. The keys are in order, so a transfer or a backup finds the blocks that have not

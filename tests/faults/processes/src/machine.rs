@@ -19,12 +19,14 @@ pub struct List {
     applied: Applied,
     quick: bool,
     pub is_defective: bool,
+    /// Whether a comparison finds another state than on the other members.
+    pub differs: bool,
 }
 
 impl List {
     pub fn new(quick: bool) -> (List, Applied) {
         let applied = Applied::default();
-        (List { applied: applied.clone(), quick, is_defective: false }, applied)
+        (List { applied: applied.clone(), quick, is_defective: false, differs: false }, applied)
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<Bytes>> {
@@ -78,6 +80,9 @@ impl StateMachine for List {
     }
 
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        if self.differs && writer.is_comparison() {
+            writer.write_all(b"different")?;
+        }
         self.save(writer)
     }
 

@@ -25,8 +25,8 @@ fn a_cluster_survives_the_failure_of_the_nth_call_at_every_site() {
     }
 }
 
-/// Threads are left out, because sled hangs if it gets none at the first opening of a process: see
-/// "Temporary errors" in `docs/shortages.md`. The other tests make them fail.
+/// Threads are left out, because sled hangs if it gets none at the first opening of a process. The
+/// other tests make them fail.
 #[test]
 fn a_cluster_survives_calls_that_fail_for_a_while_at_every_site() {
     let kinds = kinds::ALL & !kinds::THREADS;

@@ -1,9 +1,10 @@
 //! A model of identity and membership. `stateright` explores its state space
 //! exhaustively, within bounds.
 //!
-//! It restates the rules of `docs/protocol.md` for forming a group, emptied directories and their
-//! return, removal, forgetting, recovery, and the groups of a catalog. It shares no code with the
-//! library: when a rule changes there, change it here. Each step names the file that it follows.
+//! It restates the rules of `docs/internals/protocol.md` for forming a group, emptied directories
+//! and their return, removal, forgetting, recovery, and the groups of a catalog. It shares no code
+//! with the library: when a rule changes there, change it here. Each step names the file that it
+//! follows.
 //!
 //! Raft itself is modelled coarsely. An election is one step. An append copies the leader's whole
 //! log, so it also stands for a snapshot. The entry of a new leader stands for all writes of its

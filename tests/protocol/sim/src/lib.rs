@@ -1,4 +1,4 @@
-//! Clusters of production nodes in worlds made from seeds: see `docs/simulator.md`.
+//! Clusters of production nodes in worlds made from seeds: see `docs/internals/simulator.md`.
 
 mod behaviour;
 mod budget;

@@ -1,4 +1,4 @@
-//! Runs worlds: see `docs/simulator.md`.
+//! Runs worlds: see `docs/internals/simulator.md`.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! A fixed set of worlds, starting with those that once failed; see `docs/simulator.md`.
+//! A fixed set of worlds, starting with those that once failed; see `docs/internals/simulator.md`.
 //!
 //! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200. There is one store world for
 //! every five of those: here 1 up to 40. There is one catalog world for every ten, and one

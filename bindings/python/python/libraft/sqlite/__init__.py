@@ -12,7 +12,7 @@
     with bank.read() as connection:
         print(connection.execute("SELECT sum(cents) FROM payments").fetchone())
 
-docs/sqlite.md has the guarantees and their limits.
+docs/guides/sqlite.md has the guarantees and their limits.
 """
 
 import sys

@@ -1,4 +1,4 @@
-"""The bytes of entries and of their results. docs/sqlite.md describes them."""
+"""The bytes of entries and of their results. docs/internals/formats.md describes them."""
 
 import json
 import struct

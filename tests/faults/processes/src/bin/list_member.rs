@@ -23,6 +23,8 @@
 //! - `LIST_MEMBER_KEY`: the cluster key.
 //! - `LIST_MEMBER_JOINS`: it starts the group without initial members.
 //! - `LIST_MEMBER_DEFECT`: its state machine fails on a poisoned entry.
+//! - `LIST_MEMBER_COMPARES`: the members compare their states. With `differs`, its own differs.
+//! - `LIST_MEMBER_SNAPSHOTS`: its `snapshot_directory`.
 //! - `LIST_MEMBER_LOG`: it logs at level info to standard error.
 //! - `LIST_MEMBER_KEEPS_LOG`: the size of its log never triggers a snapshot.
 //! - `LIST_MEMBER_SMALL`: its journal and entry cache are small, it takes snapshots only on
@@ -119,6 +121,12 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     if is_set("LIST_MEMBER_KEEPS_LOG") {
         group_options.snapshot_log_bytes = 0;
     }
+    if is_set("LIST_MEMBER_COMPARES") {
+        group_options.state_comparison_interval_ms = 500;
+    }
+    if let Some(directory) = std::env::var_os("LIST_MEMBER_SNAPSHOTS") {
+        node_options.snapshot_directory = PathBuf::from(directory).into();
+    }
     if is_small {
         make_small(&mut node_options, &mut group_options);
     }
@@ -134,6 +142,7 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     };
     let (mut list, applied) = List::new(quick == "1");
     list.is_defective = is_set("LIST_MEMBER_DEFECT");
+    list.differs = std::env::var_os("LIST_MEMBER_COMPARES").is_some_and(|how| how == "differs");
     let group = node.start_group(group_options, list)?;
     println!("ready");
     serve(&node, &group, &applied, directory)?;

@@ -1,4 +1,4 @@
-//! Lists which tests find which bug. `docs/testing.md` has the same table in prose.
+//! Lists which tests find which bug.
 
 use std::fmt;
 use std::path::PathBuf;

@@ -2,7 +2,7 @@
 //! client that writes.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
 use std::process::Command;
@@ -33,13 +33,20 @@ pub struct Options {
     pub is_defective: bool,
     /// These nodes start without initial members.
     pub joining: BTreeSet<usize>,
+    /// One more variable of the environment, by node.
+    pub variables: BTreeMap<usize, (&'static str, String)>,
 }
 
 impl Deployment {
     /// Starts a group, and writes until a new member would need a snapshot.
     pub fn form(program: &Path, folder: &Path, members: usize) -> Deployment {
         let cluster_key = libraft::generate_cluster_key().expect("a key is made");
-        let options = Options { cluster_key, is_defective: true, joining: BTreeSet::new() };
+        let options = Options {
+            cluster_key,
+            is_defective: true,
+            joining: BTreeSet::new(),
+            variables: BTreeMap::new(),
+        };
         let (options, disks) = (Rc::new(RefCell::new(options)), Rc::new(Disks::new(folder)));
         let launch = {
             let (program, folder) = (program.to_path_buf(), folder.to_path_buf());
@@ -94,6 +101,10 @@ impl Deployment {
     pub fn destroy(&mut self, node: usize) {
         self.kill(node);
         std::fs::remove_dir_all(self.cluster.directory(node - 1)).expect("its data is deleted");
+    }
+
+    pub fn set_variable(&self, node: usize, name: &'static str, value: &str) {
+        self.options.borrow_mut().variables.insert(node, (name, value.to_string()));
     }
 
     pub fn set_disk(&self, node: usize, fault: DiskFault) {
@@ -160,6 +171,7 @@ impl Options {
         command.env("LIST_MEMBER_KEY", &self.cluster_key).env("LIST_MEMBER_LOG", "1").stderr(log);
         command.envs(self.is_defective.then_some(("LIST_MEMBER_DEFECT", "1")));
         command.envs(self.joining.contains(&node).then_some(("LIST_MEMBER_JOINS", "1")));
+        command.envs(self.variables.get(&node).cloned());
         command
     }
 }

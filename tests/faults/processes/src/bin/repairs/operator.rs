@@ -1,14 +1,16 @@
 //! The operator uses `raftctl`, the alerts and the logs, and records its observations and actions.
 
+use std::cell::RefCell;
 use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use libraft_rig::{dies_with_parent, poll, TIMEOUT};
+use libraft_rig::{dies_with_parent, poll, Process, TIMEOUT};
 
 use crate::alerts;
+use crate::runbook::{shape, Evidence};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -19,13 +21,22 @@ pub struct Operator {
     alerts: Vec<&'static str>,
     pub seen: Vec<String>,
     pub done: Vec<String>,
+    /// A command counts only if it has succeeded, or was refused as expected.
+    pub evidence: RefCell<Evidence>,
 }
 
 impl Operator {
     pub fn new(raftctl: &Path, folder: &Path) -> Operator {
         let raftctl = std::path::absolute(raftctl).expect("the path is valid");
         let folder = folder.to_path_buf();
-        Operator { raftctl, folder, alerts: Vec::new(), seen: Vec::new(), done: Vec::new() }
+        Operator {
+            raftctl,
+            folder,
+            alerts: Vec::new(),
+            seen: Vec::new(),
+            done: Vec::new(),
+            evidence: RefCell::default(),
+        }
     }
 
     /// Waits until the condition of an alert holds on one of these nodes.
@@ -35,7 +46,22 @@ impl Operator {
             holds.then_some(()).ok_or_else(|| format!("it holds on none of {nodes:?}"))
         });
         self.alerts.push(alert);
-        self.sees(&format!("`{alert}`"));
+        self.sees_symptom(alert);
+    }
+
+    /// Waits until `raftctl health` reports a problem of this kind.
+    pub fn sees_kind(&mut self, node: usize, kind: &str) {
+        wait_for(kind, || match self.run(node, "health --json", "") {
+            Err(said) if said.contains(&format!("\"{kind}\"")) => Ok(()),
+            Ok(said) | Err(said) => Err(said),
+        });
+        self.sees_symptom(kind);
+    }
+
+    /// Records an alert, a kind of problem or an error code.
+    pub fn sees_symptom(&mut self, symptom: &str) {
+        self.evidence.get_mut().seen.insert(symptom.to_string());
+        self.sees(&format!("`{symptom}`"));
     }
 
     /// Waits until `raftctl health` fails with this text. Returns its output.
@@ -63,6 +89,7 @@ impl Operator {
         for node in nodes.iter().copied() {
             wait_for(&format!("node {node} to be well"), || {
                 self.run(node, "health", "")?;
+                self.run(node, "ready", "")?;
                 self.check_voters(node, nodes)?;
                 let alert = self.alerts.iter().find(|alert| self.has_alert(node, alert));
                 alert.map_or(Ok(()), |alert| Err(format!("{alert} still holds")))
@@ -85,6 +112,30 @@ impl Operator {
         self.note_command(command);
         let said = self.run(node, command, answers);
         said.unwrap_or_else(|said| panic!("raftctl {command}, on node {node}: {said}"))
+    }
+
+    /// Runs a command that must fail with this text.
+    pub fn is_refused(&mut self, node: usize, command: &str, text: &str) {
+        self.note_command(command);
+        let said = self.run(node, command, "").expect_err("it is refused");
+        assert!(said.contains(text), "raftctl {command}, on node {node}: {said}");
+    }
+
+    /// Repeats a command until it succeeds, and prints this text.
+    pub fn reads(&mut self, node: usize, command: &str, text: &str) {
+        self.note_command(command);
+        wait_for(&format!("'{text}' from raftctl {command}"), || {
+            let said = self.run(node, command, "")?;
+            said.contains(text).then_some(()).ok_or(said)
+        });
+    }
+
+    /// Reads the first screen of a command that runs until Ctrl-C, up to this text.
+    pub fn watches(&mut self, node: usize, command: &str, text: &str) {
+        self.note_command(command);
+        let mut raftctl = Process::piped(self.command(node, command)).expect("raftctl starts");
+        let mut lines = std::iter::from_fn(|| raftctl.read_line(TIMEOUT).ok()).take(100);
+        assert!(lines.any(|line| line.contains(text)), "raftctl {command} lacks {text}");
     }
 
     /// Runs a command, and redirects its output to a file. Returns the name of that.
@@ -130,10 +181,11 @@ impl Operator {
         let _ = child.stdin.take().expect("its input is a pipe").write_all(answers.as_bytes());
         let output = child.wait_with_output().expect("raftctl ends");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        match output.status.success() {
-            true => Ok(said),
-            false => Err(said),
+        if !output.status.success() {
+            return Err(said);
         }
+        self.evidence.borrow_mut().typed.insert(shape(command));
+        Ok(said)
     }
 
     fn command(&self, node: usize, words: &str) -> Command {
@@ -149,6 +201,7 @@ impl Operator {
     }
 
     fn note_command(&mut self, command: &str) {
+        self.evidence.get_mut().typed.insert(shape(command));
         let words =
             command.split(' ').map(|word| if word.contains(':') { "ADDRESS" } else { word });
         self.does(&format!("`raftctl {}`", Vec::from_iter(words).join(" ")));

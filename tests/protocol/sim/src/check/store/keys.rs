@@ -8,7 +8,8 @@ use libraft::store::{Compare, Item, KeyRange, LeaseId, Operation, OperationResul
 use libraft::store::{Relation, Revision, Target, Txn, TxnResult};
 use libraft::Code;
 
-/// What a version of a key counts toward the quota besides its bytes: see `docs/format.md`.
+/// What a version of a key counts toward the quota besides its bytes: see
+/// `docs/internals/formats.md`.
 const VERSION_BYTES: u64 = 200;
 
 type Items = BTreeMap<Bytes, Item>;

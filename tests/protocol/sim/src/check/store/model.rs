@@ -15,7 +15,7 @@ use super::keys::{Keys, Readable};
 use super::When;
 
 /// What a lease counts toward the quota, and an idempotency key toward its table besides its
-/// result: see `docs/format.md`.
+/// result: see `docs/internals/formats.md`.
 const LEASE_BYTES: u64 = 200;
 const RECEIPT_BYTES: u64 = 160;
 

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 
@@ -7,7 +7,7 @@ import java.util.List;
 
 /**
  * Experimental: this may change in any release. The catalog of a cluster, which creates,
- * moves and deletes groups while the cluster runs. See {@code docs/groups.md}.
+ * moves and deletes groups while the cluster runs. See {@code docs/guides/groups.md}.
  *
  * <p>Any node can make any call, if a majority of the catalog's voters runs. A call fails
  * if it makes no progress for {@code proposalTimeout}; by default it has no other timeout.

@@ -6,7 +6,7 @@ import java.util.concurrent.Executor;
 
 /**
  * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. Get one
- * from {@link #connect(List, String)} or {@link Node#client}. See {@code docs/clients.md}.
+ * from {@link #connect(List, String)} or {@link Node#client}. See {@code docs/guides/clients.md}.
  *
  * <p>If its member fails, it finds another. It repeats a query, and any call that was rejected,
  * until the timeout: by default 10 seconds. Calls in flight together take effect in any order.

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 
@@ -6,7 +6,7 @@ import java.time.Duration;
 
 /**
  * Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote.
- * See {@code docs/clients.md}.
+ * See {@code docs/guides/clients.md}.
  *
  * <p>A call goes to a member that is ready. If that one dies, hangs, loses its leader or
  * gives up its replica, the client finds another. It repeats a query, and any call that was

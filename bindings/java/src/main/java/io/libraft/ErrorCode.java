@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 
@@ -34,7 +34,8 @@ public enum ErrorCode {
     FORKED(108),
     /**
      * The address to listen on is not loopback, and connections are neither encrypted nor
-     * authenticated. Set {@code insecureTransport} to allow this.
+     * authenticated. Set {@code clusterKey} or {@code certificate}, or allow this with {@code
+     * insecureTransport}.
      */
     INSECURE_ADDRESS(109),
     /**
@@ -76,7 +77,9 @@ public enum ErrorCode {
      * yet.
      */
     FORMING(207),
-    /** There is no such group on this node. For a client, on any node. */
+    /**
+     * There is no such group on this node. A client gets this code if no node has the group.
+     */
     GROUP_NOT_FOUND(301),
     /** The group already runs on this node. */
     GROUP_EXISTS(302),
@@ -90,9 +93,8 @@ public enum ErrorCode {
     /** The node is not a member of the group. */
     UNKNOWN_MEMBER(305),
     /**
-     * The only initial member is another node, or the initial members contradict the data
-     * directory. Or they name only this node, and the group has other members, or is asked to
-     * add one.
+     * {@code initialMembers} contradicts the data directory, or names only another node. Or it
+     * names only this node, while the group has other members or is asked to add one.
      */
     INITIAL_MEMBERS_CONFLICT(306),
     /**

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 
@@ -20,13 +20,14 @@ public final class GroupOptions extends Options {
 
     /**
      * The members that form the group. Give each of them the same full list, in any order, at
-     * every start. The group serves no calls until all of them have started. A single-member
-     * list is for a group that stays on one node: it refuses further members, and a group that
-     * has other members does not start with it. To grow such a group, start it without a list.
-     * With an empty list, the group resumes from the data directory, or waits until another
-     * member adds this node. Once the group has formed, its membership comes from the data
-     * directory, and this list only helps to locate the members. This way, all nodes can move
-     * to new addresses at the same time.
+     * every start. The group serves no calls until all of them have started. Once it has
+     * formed, its membership comes from the data directory, and this list only supplies
+     * addresses.
+     *
+     * <p>With an empty list, the group resumes from the data directory, or waits until another
+     * member adds this node. A list of one member is for a group that stays on one node: the
+     * group refuses further members, and does not start if it has any. To grow such a group,
+     * start it without a list.
      *
      * @param nodeId the id of one more member
      * @param address its address
@@ -120,10 +121,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * An automatic snapshot is taken after this many bytes of log. The limit is at most a
-     * quarter of the journal ({@code segmentBytes} times {@code segmentsMax}), and less on a
-     * small disk. It comes sooner if the logs of all groups exceed the node's budget. 0 means
-     * that the size of the log never triggers one.
+     * An automatic snapshot is taken after this many bytes of log. It comes sooner if that is
+     * more than a quarter of the journal ({@code segmentBytes} times {@code segmentsMax}), if
+     * the disk is small, or if the logs of all groups together grow too large. 0 means that the
+     * size of the log never triggers one.
      *
      * @param snapshotLogBytes By default 128 MiB.
      * @return this
@@ -135,8 +136,8 @@ public final class GroupOptions extends Options {
 
     /**
      * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
-     * follower needs no snapshot. Their size is limited to {@code snapshotLogBytes}, and by the
-     * node's budget for logs.
+     * follower needs no snapshot. Fewer stay if they exceed {@code snapshotLogBytes}, or if the
+     * logs of all groups together grow too large.
      *
      * @param retainedEntries By default 10,000.
      * @return this
@@ -158,10 +159,9 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * How long the state machine or the storage may keep a snapshot transfer waiting. After
-     * that, the transfer is retried, and resumes where it stopped. A transfer that makes
-     * progress has no time limit. A snapshot into the node's own storage counts as failed while
-     * its save or {@code sync} has made no progress for this long.
+     * How long the state machine or the storage may keep a snapshot waiting without progress.
+     * After that, a save counts as failed, and a transfer is retried and resumes where it
+     * stopped. A snapshot that makes progress has no time limit.
      *
      * @param snapshotTransferTimeout By default 10 min; from 1 ms to 365 days.
      * @return this
@@ -185,10 +185,9 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * The leader transfers leadership to the member with the highest priority, as soon as that
-     * member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
-     * failed to supply other members, the leader first waits for up to 64 election timeouts.
-     * The target of a requested transfer keeps the leadership, whatever its priority.
+     * The leader transfers leadership to the member with the highest priority, once that member
+     * is healthy and has caught up. The target of a requested transfer keeps the leadership,
+     * whatever its priority.
      *
      * @param priority By default 0.
      * @return this
@@ -200,9 +199,9 @@ public final class GroupOptions extends Options {
 
     /**
      * A new group begins with the newest backup in this archive, which may be of another
-     * cluster. Give it to all initial members. It is ignored once the group exists, and if
-     * {@code backupTo} has another backup as its newest. A group with {@code backupTo} does not
-     * need it: see that option.
+     * cluster. Give it to all initial members. It is ignored once the group exists, or if the
+     * newest backup in {@code backupTo} is a different one. To restore a group from its own
+     * {@code backupTo}, use {@code raftctl restore} instead.
      *
      * @param restoreFrom the value
      * @return this
@@ -336,10 +335,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * At least this many of the newest backups stay in {@code backupTo}. Once a newer backup
-     * has been verified, the chains are removed in which neither this option nor {@code
-     * retainedBackupDays} keeps one. Backups of other formations of the group are never
-     * removed. If both options are 0, all backups stay.
+     * At least this many of the newest backups stay in {@code backupTo}. Older ones are removed
+     * once a newer backup has been verified, unless {@code retainedBackupDays} keeps them or a
+     * backup that stays builds on them. Backups from before a restore, a recovery or a deletion
+     * of the group are never removed. If both options are 0, all backups stay.
      *
      * @param retainedBackups By default 0; from 0 to 100,000.
      * @return this

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 

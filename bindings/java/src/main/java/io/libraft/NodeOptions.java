@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 
@@ -64,6 +64,7 @@ public final class NodeOptions extends Options {
 
     /**
      * The length of a tick. {@code electionTicks} and {@code heartbeatTicks} count these ticks.
+     * The election timeout is {@code tick} times {@code electionTicks}.
      *
      * @param tick By default 100 ms; from 1 ms to 1 min.
      * @return this
@@ -124,10 +125,9 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * The journal takes at most this many times {@code segmentBytes} on the disk. When it is
-     * full, the library moves the entries that are still needed from the oldest segment to the
-     * checkpoint store, and reuses the segment. A burst of more than a quarter of a segment may
-     * exceed the limit until that is done.
+     * The journal takes at most this many times {@code segmentBytes} on the disk, except
+     * briefly after a large burst. When it is full, the library moves the entries that are
+     * still needed from the oldest segment to the checkpoint store, and reuses the segment.
      *
      * @param segmentsMax By default 8; from 2 to 4,096.
      * @return this
@@ -138,10 +138,10 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * How much free space the journal leaves on its disk when it grows; with the default
-     * segments, at least 40 MiB. The log also allocates a reserve of about 60 MiB. When space
-     * runs out, proposals fail with {@link ErrorCode#NO_SPACE}. The disk must have at least 256
-     * MiB.
+     * How much free space the journal leaves on its disk when it grows. When space runs out,
+     * proposals fail with {@link ErrorCode#NO_SPACE}. With the default segments, a value below
+     * 40 MiB counts as 40 MiB. The log also allocates a reserve of about 60 MiB, and the disk
+     * must have at least 256 MiB.
      *
      * @param freeBytesMin By default 64 MiB.
      * @return this
@@ -290,10 +290,8 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * How many snapshots this node sends at a time, and how many it receives. Each takes a
-     * thread and up to 64 MiB, and each that an on-disk state machine sends holds a view of its
-     * state. One peer gets at most half of them, or three quarters for groups that need it for
-     * their quorum.
+     * How many snapshots this node sends at a time, and how many it receives. Each transfer
+     * takes a thread and up to 64 MiB of memory. A single peer gets only a share of them.
      *
      * @param snapshotTransfersMax By default 8; from 1 to 256.
      * @return this
@@ -304,10 +302,10 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * The limit on the entry caches, pending proposals and unapplied entries of all groups
-     * together. A quarter is for this node's pending proposals, and a thirty-second for caches.
-     * A group may hold half of what the others leave, within its own limits, so a busy one does
-     * not starve a quiet one.
+     * The limit on the memory for the entry caches, pending proposals and unapplied entries of
+     * all groups together. A quarter of it is for this node's pending proposals. Each group
+     * gets only a share, so a busy group does not starve a quiet one. The memory of the state
+     * machines does not count.
      *
      * @param memoryBytesMax By default 2 GiB; from 1 MiB to 1,024 TiB.
      * @return this
@@ -318,9 +316,9 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * How many clients of other hosts may be connected to this node's port. Each takes a file
-     * descriptor, and may connect to every node. With 0, the node serves none. Without {@code
-     * clusterKey} or {@code certificate}, every client is an admin.
+     * How many remote clients may be connected to this node's port at a time. With 0, the node
+     * serves none. Each client takes a file descriptor, and may connect to every node. Without
+     * {@code clusterKey} or {@code certificate}, every client is an admin.
      *
      * @param clientsMax By default 0; from 0 to 65,536.
      * @return this

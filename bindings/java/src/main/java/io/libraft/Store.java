@@ -9,7 +9,7 @@ import java.util.concurrent.Executor;
 
 /**
  * A replicated key-value store with revisions, transactions, watches, leases and locks. Keys and
- * values are bytes, and text is stored as UTF-8. See {@code docs/store.md}.
+ * values are bytes, and text is stored as UTF-8. See {@code docs/guides/store.md}.
  *
  * <p>A call waits through elections, and retries where that is safe, until its timeout: by default
  * {@code proposalTimeout}. A write may then have an unknown outcome. One with an {@code

@@ -1,4 +1,4 @@
-// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+// Generated from Rust by `make generate`. Do not edit: see docs/internals/interface.md.
 
 package io.libraft;
 
@@ -8,7 +8,7 @@ import java.util.Optional;
 
 /**
  * A replicated key-value store with revisions, transactions, watches, leases and locks.
- * Keys and values are bytes, and text is stored as UTF-8. See {@code docs/store.md}.
+ * Keys and values are bytes, and text is stored as UTF-8. See {@code docs/guides/store.md}.
  *
  * <p>A call waits through elections, and retries where that is safe, until its timeout: by
  * default {@code proposalTimeout}. A write may then have an unknown outcome. One with an
