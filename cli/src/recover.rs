@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use libraft::stopped::{self, Inventory, Plan, StoppedNode};
+use libraft::stopped::{self, Fate, Inventory, Plan, StoppedNode};
 use serde_json::json;
 
 use crate::arguments::StoppedTarget;
@@ -73,7 +73,7 @@ pub fn run(Recover { step, target, losses, yes }: Recover) -> Outcome<()> {
         }
         (Some(Step::Plan { losses, inventories }), _) => {
             let inventories = inventories.iter().map(|path| read(path, Inventory::decode));
-            let plan = stopped::plan(&inventories.collect::<Outcome<Vec<_>>>()?, &losses.lost)?;
+            let plan = useful_plan(&inventories.collect::<Outcome<Vec<_>>>()?, &losses.lost)?;
             eprintln!("{}", described(&plan, losses.all));
             print!("{}", plan.encode());
             Ok(())
@@ -90,12 +90,25 @@ pub fn run(Recover { step, target, losses, yes }: Recover) -> Outcome<()> {
                     explain(target.json, "an earlier recovery was interrupted: this finishes it");
                     plan
                 }
-                None => stopped::plan(&[node.inventory()?], &losses.lost)?,
+                None => useful_plan(&[node.inventory()?], &losses.lost)?,
             };
             apply(node, &plan, &target, losses.all, yes)
         }
         (None, None) => Err("name the data directory of the node with --directory".into()),
     }
+}
+
+/// A plan that continues no group was made on the wrong nodes. If it succeeded, the operator would
+/// go on to empty the real survivors.
+fn useful_plan(inventories: &[Inventory], lost: &[u64]) -> Outcome<Plan> {
+    let plan = stopped::plan(inventories, lost)?;
+    let mut fates = plan.groups.iter().map(|decision| &decision.fate);
+    if !fates.any(|fate| matches!(fate, Fate::Kept { .. } | Fate::Recovered { .. })) {
+        return Err("there is nothing to recover: no surviving node has the state of a group. \
+                    Find one that has with `raftctl inspect`, or restore a backup"
+            .into());
+    }
+    Ok(plan)
 }
 
 fn apply(

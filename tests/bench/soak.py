@@ -1,5 +1,6 @@
 """Runs a store in three processes under a steady load, with locks, watchers and backups. Fails
-unless their memory, descriptors, threads and disk space level off. docs/internals/testing.md describes it.
+unless their memory, descriptors, threads and disk space level off. See
+docs/internals/testing.md.
 """
 
 import argparse

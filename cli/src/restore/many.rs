@@ -205,7 +205,10 @@ impl Plan {
                 println!("{summary}");
             }
             false if restored.len() == 1 => println!("1 group is restored, and serves"),
-            false if restored.is_empty() => println!("no group was restored"),
+            false if restored.is_empty() => println!(
+                "no group was restored. A group waits for its backups only if it starts on empty \
+                 directories with `backup_to` set: see docs/operations/backups.md"
+            ),
             false => println!("{} groups are restored, and serve", restored.len()),
         }
         if failures.is_empty() {

@@ -162,6 +162,19 @@ fn a_plan_that_does_not_fit_the_directory_changes_nothing() {
 }
 
 #[test]
+fn a_recovery_on_an_emptied_node_is_refused() {
+    let mut cluster = Cluster::new("emptied");
+    start(&mut cluster, &[1, 2, 3], &[1, 2, 3]);
+    cluster.write(2, 7, "kept");
+    lose(&mut cluster, &[1, 3]);
+    start(&mut cluster, &[1], &[1, 2, 3]);
+    cluster.until(1, "health", "problems.md#not_joined");
+    close(&mut cluster, &[1, 2]);
+    let said = cluster.refused(1, "recover --lost 2,3 --yes");
+    assert!(said.contains("nothing to recover"), "{said}");
+}
+
+#[test]
 fn a_node_does_not_start_until_an_interrupted_recovery_is_finished() {
     // A folder in the place of these files fails the first step, and one of the last.
     for obstacle in ["recoveries.new", "secret"] {

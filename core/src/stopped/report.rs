@@ -35,7 +35,7 @@ impl Plan {
             Some(Vec::from_iter(all().filter(|it| is_wanted(it)))).filter(|it| !it.is_empty())
         };
         if let Some(kept) = those(|it| matches!(it.fate, Fate::Kept { .. })) {
-            writeln!(f, "\nKept, with all acknowledged writes: {}.", groups(&kept))?;
+            writeln!(f, "\nKept as they are: {}.", groups(&kept))?;
         }
         if let Some(recovered) = those(|it| matches!(it.fate, Fate::Recovered { .. })) {
             writeln!(f, "\nRecovered without a majority: {}.", groups(&recovered))?;

@@ -298,7 +298,7 @@ fn the_text_stays_short_for_thousands_of_groups() {
     let text = plan(&[node(1, groups)], &[2, 3]).unwrap().to_string();
     assert!(text.lines().count() < 25 && text.lines().all(|line| line.len() < 120), "{text}");
     for part in [
-        "Kept, with all acknowledged writes: 1500 groups (100, 102, ",
+        "Kept as they are: 1500 groups (100, 102, ",
         "From the log of node 1: 1500 groups (101, 103, ",
         "in need of a backup: group 7.",
     ] {

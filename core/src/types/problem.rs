@@ -212,7 +212,8 @@ table! {
             add`. A group that has a leader takes an emptied node back by itself, unless \
             connections are plain or the group has `refuse_emptied_nodes`. Then, for voter 3, run \
             `raftctl replace 3 3 ADDRESS` on another member; for a learner, `raftctl remove` it \
-            and use `raftctl add --learner`."]
+            and use `raftctl add --learner`. If a majority was emptied, there is no leader, and \
+            the group needs a [recovery](runbooks/majority-is-lost.md)."]
         #[runbook = "member-is-down"]
         #[severity(Unready)] NotJoined = 308,
         /// This node reads the archive, to find or copy the state with which the group begins.
@@ -320,8 +321,9 @@ table! {
         #[runbook = "member-lags"]
         #[severity(Unready)] Lags = 507,
         /// A comparison has found that the members' states differ.
-        #[advice = "The state machine is not deterministic, or this member's state is damaged. \
-            **Copy the states before you replace any.**"]
+        #[advice = "The state machine is not deterministic, it writes equal states as different \
+            bytes, or this member's state is damaged. **Copy the states before you replace \
+            any.**"]
         #[runbook = "state-machine-fails"]
         #[severity(Unready)] StateDiffers = 508,
         /// A callback of the previous state machine still runs, or has abandoned work.

@@ -430,7 +430,7 @@ impl Forming {
             match self.refusals.get(node_id) {
                 Some(refusal) if cause.is_empty() => refusal.message.clone(),
                 None if cause.is_empty() && self.unprepared.contains(&raft_id) => {
-                    format!("node {node_id} waits for its archive or an operator: see its health")
+                    format!("node {node_id} takes no part yet: its health says why")
                 }
                 _ => format!("node {node_id} at {address} has not been reached{cause}"),
             }

@@ -100,7 +100,7 @@ fn members_that_find_no_backup_wait_for_the_one_that_does() {
     }
     run(&mut world, &ALL);
     let problem = &world.node(1).replica.as_ref().unwrap().condition().problems[0];
-    assert!(problem.detail.starts_with("node 3 waits for its archive"), "{problem:?}");
+    assert!(problem.detail.starts_with("node 3 takes no part yet"), "{problem:?}");
     choose(&mut world, 1, "b");
     assert_all_begin_with(&mut world, &["b"]);
 }

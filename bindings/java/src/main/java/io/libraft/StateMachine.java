@@ -24,8 +24,9 @@ import java.util.concurrent.CompletionStage;
  * because continuing would make the replicas diverge. Calls and the status then report the failure,
  * and so does {@link Node#close} if no call has. The exception is the cause of the reported error,
  * and its stack trace is in the message. A stage that fails is an asynchronous failure, which bars
- * the id of an on-disk state machine until the process ends: see {@code docs/concepts/callbacks.md}.
- * Only a failed save or query does not stop the group: it fails that snapshot or that query.
+ * the id of an on-disk state machine until the process ends: see {@code
+ * docs/concepts/callbacks.md}. Only a failed save or query does not stop the group: it fails that
+ * snapshot or that query.
  */
 public interface StateMachine {
 
