@@ -136,8 +136,8 @@ pub type libraft_release_snapshot_callback =
 /// callback, this process neither starts nor deletes the group again, and keeps the directory
 /// locked.
 ///
-/// Stopping a group waits for running callbacks, but not for pending requests. The program must
-/// still answer them: `destroy` comes after the last answer.
+/// Stopping a group waits for running callbacks, but not for the save of a prepared snapshot, nor
+/// for pending requests. The program must still answer them: `destroy` comes after the last answer.
 ///
 /// Callbacks may block indefinitely, unless the state machine is quick. Callbacks of one state
 /// machine never run at the same time, and the next request comes only after the last one was
