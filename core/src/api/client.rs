@@ -192,9 +192,13 @@ fn default_timeout() -> Duration {
 impl Room {
     fn take(shared: Arc<Shared>, bytes: usize) -> Result<Room> {
         let before = shared.pending_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let full = "the client has too many pending calls: wait for some to complete";
-        let room = Some(Room(shared, bytes)).filter(|_| before < PENDING_BYTES_MAX);
-        room.ok_or_else(|| Error::rejected(Code::Busy, full))
+        // If the call is refused, dropping this gives its bytes back.
+        let room = Room(shared, bytes);
+        if before >= PENDING_BYTES_MAX {
+            let message = "the client has too many pending calls: wait for some to complete";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        Ok(room)
     }
 }
 

@@ -100,11 +100,10 @@ impl Connections {
     }
 
     async fn connect(self: &Arc<Self>, address: &str) -> Result<Connection> {
-        match &self.dialer {
-            Dialer::Node(node) if node.advertised_address() == address => {
-                return self.check_open().map(|()| Connection::Own(node.clone()))
+        if let Dialer::Node(node) = &self.dialer {
+            if node.advertised_address() == address {
+                return self.check_open().map(|()| Connection::Own(node.clone()));
             }
-            _ => {}
         }
         if let Some(caller) = self.find_open(address)? {
             return Ok(Connection::Remote(caller));
@@ -172,7 +171,9 @@ struct Wanted(Option<Cancel>);
 
 impl Drop for Wanted {
     fn drop(&mut self) {
-        self.0.take().into_iter().for_each(|cancel| cancel());
+        if let Some(cancel) = self.0.take() {
+            cancel();
+        }
     }
 }
 

@@ -159,7 +159,9 @@ impl Link {
     /// Gives up the message that is arriving, and returns its id. `None` if there are several,
     /// which a caller never sends.
     pub fn discard_unfinished(&mut self) -> Option<u64> {
-        (self.unfinished.len() == 1 && self.discarded.is_none()).then_some(())?;
+        if self.unfinished.len() != 1 || self.discarded.is_some() {
+            return None;
+        }
         (self.discarded, self.unfinished_bytes) = (Some(self.unfinished.pop_first()?.0), 0);
         self.discarded
     }

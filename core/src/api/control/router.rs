@@ -119,9 +119,9 @@ impl Router {
         Router(Arc::new(Shared { connections, routes, searches }))
     }
 
-    /// Completes when a node has answered. Nodes that are down or full are tried for `timeout`.
+    /// Completes when a node has answered. If all are down, they are tried for `timeout`.
     ///
-    /// **Errors**: `Unreachable`, `PermissionDenied`, `HandshakeRefused`.
+    /// **Errors**: `Unreachable`, `Busy`, `PermissionDenied`, `HandshakeRefused`.
     pub async fn connect(&self, timeout: Duration) -> Result<()> {
         let end = self.end_after(timeout);
         loop {
@@ -305,7 +305,8 @@ impl Shared {
         self.connections.check_open()?;
         let member = found.member.clone().ok().filter(|it| it.fitness == Fitness::Ready);
         let (found_at, mut routes) = (self.connections.scheduler.now(), self.routes.lock());
-        match found.generation.or(known.filter(|_| !found.is_conclusive)) {
+        let remembered = if found.is_conclusive { None } else { known };
+        match found.generation.or(remembered) {
             Some(generation) => routes.insert(group_id, Route { generation, member, found_at }),
             None => routes.remove(&group_id),
         };
