@@ -44,7 +44,7 @@ tests:
           - exp_labels: {cluster: c, severity: warning, instance: a}
             exp_annotations:
               summary: "[c] The certificate of a expires in less than 14 days. Replace it while the node runs."
-              runbook: docs/operations/security.md
+              runbook: docs/runbooks/nodes-do-not-connect.md
   - interval: 15s
     input_series:
       - {series: 'libraft_failed{cluster="c",instance="a"}', values: '0 1x60'}

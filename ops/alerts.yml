@@ -158,7 +158,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "[{{ $labels.cluster }}] The certificate of {{ $labels.instance }} expires in less than 14 days. Replace it while the node runs."
-          runbook: docs/operations/security.md
+          runbook: docs/runbooks/nodes-do-not-connect.md
       - alert: LibraftBackupTooOld
         expr: libraft_group_backup_age_seconds > 2 * libraft_group_backup_interval_seconds
         for: 15m
