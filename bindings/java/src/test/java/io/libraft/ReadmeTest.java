@@ -11,19 +11,12 @@ import org.junit.jupiter.api.Test;
 class ReadmeTest {
     @Test
     void theProgramInTheReadmeWorksAsItStandsThere() throws Exception {
-        Path folder = OneNode.folder();
-        Files.copy(
-                Programs.ROOT.resolve("examples/hello/Hello.java"), folder.resolve("Hello.java"));
-        runTwice(folder, "Hello.java");
+        runTwice("examples/hello/Hello.java");
     }
 
     @Test
     void theProgramForUsersOfSofaJraftCountsItsRuns() throws Exception {
-        Path folder = OneNode.folder();
-        Files.copy(
-                Programs.ROOT.resolve("examples/coming-from/Counter.java"),
-                folder.resolve("Counter.java"));
-        runTwice(folder, "Counter.java");
+        runTwice("examples/coming-from/Counter.java");
     }
 
     @Test
@@ -53,11 +46,7 @@ class ReadmeTest {
 
     @Test
     void theFirstProgramOfTheStoreCountsItsRuns() throws Exception {
-        Path folder = OneNode.folder();
-        Files.copy(
-                Programs.ROOT.resolve("examples/hello/HelloStore.java"),
-                folder.resolve("HelloStore.java"));
-        runTwice(folder, "HelloStore.java");
+        runTwice("examples/hello/HelloStore.java");
     }
 
     @Test
@@ -69,7 +58,9 @@ class ReadmeTest {
     }
 
     /** The second run must continue the count. */
-    private static void runTwice(Path folder, String file) throws Exception {
+    private static void runTwice(String example) throws Exception {
+        Path folder = OneNode.folder();
+        String file = Programs.ROOT.resolve(example).toString();
         for (int count = 1; count <= 2; count++) {
             Programs.Ended ended =
                     Programs.run(folder, "-cp", Programs.binding().toString(), file);
