@@ -144,9 +144,11 @@ async def ignores_a_refusal(writer: libraft.SnapshotWriter) -> None:
 
 
 async def ignores_a_cancelled_task(writer: libraft.SnapshotWriter) -> None:
-    task = asyncio.create_task(writer.awrite(STATE))
-    await asyncio.sleep(0)  # lets the task start
-    task.cancel()
+    while True:
+        task = asyncio.create_task(writer.awrite(STATE))
+        await asyncio.sleep(0)  # lets the task start
+        if task.cancel():  # false if the write has already finished, which leaves no gap
+            break
     await asyncio.wait([task])
 
 
