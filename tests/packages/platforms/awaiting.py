@@ -1,7 +1,6 @@
 """The first program with `await`. Its node runs until the standard input ends."""
 
 import asyncio
-import os
 import sys
 
 from hello import Counter
@@ -18,6 +17,4 @@ async def main() -> None:
         await asyncio.to_thread(sys.stdin.read)
 
 
-# The test expects no errors from this program, but wine's server also writes to the standard error.
-os.dup2(sys.stdout.fileno(), sys.stderr.fileno())
 asyncio.run(main())
