@@ -50,6 +50,11 @@ impl NativeWriter {
         self.is_comparison
     }
 
+    /// The group's feature level, or 0 if it is not known.
+    fn feature_level(&self, py: Python<'_>) -> u64 {
+        py.detached(|| self.writer.lock().feature_level()).unwrap_or(0)
+    }
+
     /// Whether the snapshot was cancelled.
     fn cancelled(&self) -> bool {
         self.cancellation.is_cancelled()

@@ -20,11 +20,21 @@ pub(crate) struct Cancellable<S> {
     /// A read has failed, possibly after it consumed data. Later reads fail too, or they would
     /// skip that data.
     failure: Option<(io::ErrorKind, String)>,
+    feature_level: Option<u64>,
 }
 
 impl<S> Cancellable<S> {
     pub(crate) fn new(stream: S, cancellation: &Cancellation) -> Cancellable<S> {
-        Cancellable { stream, cancellation: cancellation.clone(), failure: None }
+        Cancellable {
+            stream,
+            cancellation: cancellation.clone(),
+            failure: None,
+            feature_level: None,
+        }
+    }
+
+    pub(crate) fn with_feature_level(self, feature_level: Option<u64>) -> Cancellable<S> {
+        Cancellable { feature_level, ..self }
     }
 
     fn stream(&mut self) -> io::Result<&mut S> {
@@ -72,6 +82,10 @@ impl<W: Write> Write for Cancellable<W> {
 impl SnapshotWriter for Cancellable<Box<dyn SnapshotWriter>> {
     fn is_comparison(&self) -> bool {
         self.stream.is_comparison()
+    }
+
+    fn feature_level(&self) -> Option<u64> {
+        self.feature_level.or_else(|| self.stream.feature_level())
     }
 }
 

@@ -267,6 +267,13 @@ pub trait SnapshotWriter: Write + Send {
     fn is_comparison(&self) -> bool {
         false
     }
+
+    /// The group's feature level, if this saves a prepared snapshot. It tells the library's own
+    /// state machines which of their formats all members read.
+    #[doc(hidden)]
+    fn feature_level(&self) -> Option<u64> {
+        None
+    }
 }
 
 impl dyn SnapshotWriter {

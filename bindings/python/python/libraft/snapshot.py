@@ -109,6 +109,10 @@ class SnapshotWriter(_Stream):
         return self._native.is_comparison()
 
     @property
+    def _feature_level(self) -> int:
+        return self._native.feature_level()
+
+    @property
     def cancelled(self) -> bool:
         """Whether the snapshot was cancelled: the group has stopped or the node is closing.
 

@@ -111,7 +111,8 @@ impl SnapshotSaver for Prepared {
                 reply.send(saved);
             }
         });
-        let writer = Box::new(Cancellable::new(writer, cancellation));
+        let level = self.queue.group.upgrade().map(|group| group.status().feature_level);
+        let writer = Box::new(Cancellable::new(writer, cancellation).with_feature_level(level));
         if let Some(saver) = own.lock().saver.as_mut() {
             if !cancellation.is_cancelled() {
                 saver.save(writer, of_program.cancelled_by(cancellation));
@@ -156,6 +157,7 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) quick: bool,
     pub(in crate::runtime) restores_asynchronously: bool,
     pub(in crate::runtime) pool: ThreadPool,
+    group: Weak<GroupHandle>,
     state_id: StateId,
     /// The program has a request that it has not answered.
     has_open_request: AtomicBool,
@@ -223,7 +225,7 @@ struct ConcurrentQueries {
 
 impl MachineQueue {
     pub(in crate::runtime) fn new(
-        group: &GroupHandle,
+        group: &Arc<GroupHandle>,
         owner: StateOwner,
         machine: NewMachine,
         inbox: Arc<Inbox>,
@@ -235,6 +237,7 @@ impl MachineQueue {
         MachineQueue {
             key: group.key,
             group_id,
+            group: Arc::downgrade(group),
             state_id: StateId { group_id, owner },
             has_open_request: AtomicBool::new(false),
             kind: machine.kind,
