@@ -85,6 +85,7 @@ class Connection(sqlite3.Connection):
         """Whether a commit may check deferred foreign keys, or flush virtual tables."""
         self.is_reusable = True
         """False once the next borrower might notice a difference from a new connection."""
+        self.is_disposed = False
         self.alchemy: alchemy.Transactions | None = None
         """Set once SQLAlchemy has connected."""
         super().set_authorizer(self._authorize)
@@ -105,6 +106,7 @@ class Connection(sqlite3.Connection):
     def dispose(self) -> None:
         self._take_back()
         super().close()
+        self.is_disposed, self.is_reusable = True, False
 
     @contextlib.contextmanager
     def configuring(self) -> Iterator[None]:

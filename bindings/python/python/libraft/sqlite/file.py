@@ -3,9 +3,11 @@
 import concurrent.futures
 import contextlib
 import errno
+import logging
 import os
+import shutil
+import signal
 import sqlite3
-import struct
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -15,7 +17,7 @@ from typing import ClassVar, NamedTuple
 from libraft.exceptions import ClosedError
 from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
-from libraft.sqlite import queries, vacuum
+from libraft.sqlite import queries, stream, vacuum
 from libraft.sqlite.connection import BUSY_TIMEOUT_MS, Connection
 from libraft.sqlite.functions import Functions
 from libraft.sqlite.gate import Gate, Read
@@ -26,13 +28,12 @@ WAL_BYTES_MAX = 64 << 20
 # Above this size, the WAL is checkpointed. SQLite truncates it to this size when it restarts it.
 _CHECKPOINT_BYTES = 4 << 20
 _CHECKPOINT_WAIT_MS = 100
-_COPY_BYTES = 1 << 20
 _IDLE_READERS_MAX = 8
 _PAGE_BYTES = 4096
 _WAL_HEADER_BYTES = 32
 _FRAME_HEADER_BYTES = 24
-_SNAPSHOT_MAGIC = b"LRSQSNP1"
-_SNAPSHOT_HEADER = struct.Struct("<8sQQ")
+# The shortest file that SQLite refuses. It takes a shorter one for empty, and deletes the WAL.
+_INVALID_FILE_BYTES = 2
 # The pragmas of the writer that durability and snapshots rely on, with their allowed values. The
 # first value is set.
 _PRAGMAS: dict[str, tuple[int | str, ...]] = {
@@ -45,6 +46,8 @@ _PRAGMAS: dict[str, tuple[int | str, ...]] = {
     "query_only": (0,),
     "writable_schema": (0,),
 }
+
+_log = logging.getLogger("libraft.sqlite")
 
 
 class View(NamedTuple):
@@ -70,6 +73,7 @@ class DatabaseFile:
     ) -> None:
         self._path = path
         self._wal = Path(f"{path}-wal")
+        # The file of a vacuum, or the folder of a restore.
         self._received = Path(f"{path}-libraft-received")
         self._configure = configure
         self._functions = functions
@@ -158,7 +162,7 @@ class DatabaseFile:
         self._gate.open()
 
     def vacuum(self) -> sqlite3.Error | None:
-        """Replaces the database with a compact copy in one transaction, like a restore.
+        """Replaces the database with a compact copy in one transaction.
 
         Returns an error that has left the database intact. That must not stop the member, since
         all members may lack the space for the copy.
@@ -169,9 +173,7 @@ class DatabaseFile:
                 vacuum.write_copy(self.writer, self._received)
             except sqlite3.Error as error:
                 return error
-            self._may_shrink = True
-            with contextlib.closing(sqlite3.connect(self._received)) as copy:
-                copy.backup(self.writer)
+            self._copy_from(self._received)
         except sqlite3.Error as error:
             if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
                 raise
@@ -262,36 +264,85 @@ class DatabaseFile:
     def save(self, view: View, writer: SnapshotWriter) -> None:
         """Streams the files as they are, so that a snapshot needs no space on this disk."""
         file_bytes = min(os.fstat(self._descriptor.number).st_size, view.database_bytes)
-        writer.write(_SNAPSHOT_HEADER.pack(_SNAPSHOT_MAGIC, file_bytes, view.wal_bytes))
-        _send(self._descriptor.read, file_bytes, writer)
         with open(self._wal, "rb", buffering=0) as wal:
-            _send(lambda size_bytes, _: wal.read(size_bytes), view.wal_bytes, writer)
+            file = stream.Source(self._descriptor.read, file_bytes)
+            stream.write(writer, file, stream.Source(lambda n, _: wal.read(n), view.wal_bytes))
 
     @contextlib.contextmanager
     def receive(self, reader: SnapshotReader) -> Iterator[sqlite3.Connection]:
-        """Yields the database of a snapshot, which then replaces this one in one transaction.
+        """Yields the database of a snapshot, which then replaces this one atomically.
 
-        So a crash leaves the old state or the new one, and readers are not disturbed.
+        Its file is renamed if nothing else has the old file open. Otherwise it is copied in one
+        transaction, so that the other connections see the old state and then the new one.
         """
-        header = reader.read(_SNAPSHOT_HEADER.size)
-        if len(header) < _SNAPSHOT_HEADER.size or not header.startswith(_SNAPSHOT_MAGIC):
-            raise ValueError("the snapshot is of another state machine, or of a newer libraft")
-        _, file_bytes, wal_bytes = _SNAPSHOT_HEADER.unpack(header)
         try:
-            _receive(reader, file_bytes, self._received)
-            _receive(reader, wal_bytes, Path(f"{self._received}-wal"))
-            with contextlib.closing(sqlite3.connect(self._received, isolation_level=None)) as copy:
-                copy.execute("PRAGMA synchronous = OFF")  # a crash discards it
-                yield copy
-                copy.backup(self.writer)
-            self.writer.is_reusable = False
-            self._may_shrink = True
-            self.sync()
-            self.checkpoint()
+            received = stream.read(reader, self._received)
+            with contextlib.closing(sqlite3.connect(received, isolation_level=None)) as new:
+                new.execute("PRAGMA synchronous = OFF")  # `_rename` syncs it
+                yield new
+                new.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # `close` would ignore an error
+            if not self._switch_to(received):
+                _log.info("%s is restored by a copy, because it cannot be replaced", self._path)
+                self._copy_from(received)
         finally:
             self._remove_received()
+        self.sync()
+        self.checkpoint()
+
+    def _copy_from(self, path: Path) -> None:
+        self.writer.is_reusable = False
+        self._may_shrink = True
+        with contextlib.closing(sqlite3.connect(path)) as source:
+            source.backup(self.writer)
+
+    def _switch_to(self, received: Path) -> bool:
+        """Closes all connections for `_rename`. Only Linux tells whether there are others."""
+        if sys.platform != "linux":
+            return False
+        self._gate.drain()
+        try:
+            with self._opening_lock:
+                with self._lock:
+                    readers, self._idle_readers = self._idle_readers, []
+                for connection in (*readers, self.writer):
+                    self._disconnect(connection)
+                return self._rename(received)
+        finally:
+            self._gate.open()
+            self.renew_writer()
+
+    def _rename(self, received: Path) -> bool:
+        """False if the old file has stayed."""
+        # The last connection has moved the WAL into the file, and deleted it. It must not return
+        # after a power cut, because SQLite would apply it to the new file.
+        if self._wal.exists():
+            return False
+        _sync_folder(self._path.parent)
+        old, status = self._descriptor, self._path.stat()
+        with contextlib.ExitStack() as stack:
+            try:
+                # Those who could read the old file can read the new one.
+                os.chown(received, status.st_uid, status.st_gid)
+                os.chmod(received, status.st_mode)
+            except OSError:
+                return False
+            _sync(received, os.O_RDWR)
+            new = _Descriptor.of(received)
+            stack.callback(lambda: (old if self._descriptor is new else new).release())
+            try:
+                stack.enter_context(old.leased())
+                os.replace(received, self._path)
+            except OSError:
+                return False
+            self._descriptor = new
+            _sync_folder(self._path.parent)
+            # A process that waits for the lease has found the old file. It must get an error.
+            os.ftruncate(old.number, _INVALID_FILE_BYTES)
+        return True
 
     def _remove_received(self) -> None:
+        if self._received.is_dir():
+            shutil.rmtree(self._received)
         for suffix in ("-journal", "-shm", "-wal", ""):
             Path(f"{self._received}{suffix}").unlink(missing_ok=True)
 
@@ -375,8 +426,9 @@ class DatabaseFile:
         writer.has_work_at_commit = bool(rows or may_defer)
 
     def _disconnect(self, connection: Connection) -> None:
-        connection.dispose()
-        self._descriptor.release()
+        if not connection.is_disposed:
+            connection.dispose()
+            self._descriptor.release()
 
 
 class _Descriptor:
@@ -390,7 +442,7 @@ class _Descriptor:
     _by_inode: ClassVar[dict[tuple[int, int], "_Descriptor"]] = {}
 
     def __init__(self, path: Path) -> None:
-        self.number = os.open(path, os.O_RDONLY | os.O_CREAT | getattr(os, "O_BINARY", 0), 0o666)
+        self.number = os.open(path, os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0), 0o666)
         self._position_lock = threading.Lock()
         self._inode = _inode(os.fstat(self.number))
         self._references = 0
@@ -409,6 +461,25 @@ class _Descriptor:
         with self._position_lock:
             os.lseek(self.number, offset, os.SEEK_SET)
             return os.read(self.number, size_bytes)
+
+    @contextlib.contextmanager
+    def leased(self) -> Iterator[None]:
+        """Raises OSError if anything else has the file open. Otherwise it makes `open` wait.
+
+        SQLite's locks would not do: a connection takes none before its first statement.
+        """
+        import fcntl
+
+        if self._references > 1:
+            raise BlockingIOError
+        # An `open` sends this signal, which a process ignores. The default, SIGIO, would end it.
+        fcntl.fcntl(self.number, fcntl.F_SETSIG, signal.SIGURG)
+        fcntl.fcntl(self.number, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        try:
+            yield
+        finally:
+            with contextlib.suppress(BlockingIOError):  # the kernel has revoked it
+                fcntl.fcntl(self.number, fcntl.F_SETLEASE, fcntl.F_UNLCK)
 
     def retain(self) -> None:
         with self._lock:
@@ -434,22 +505,6 @@ def _check_pragmas(writer: Connection) -> None:
 
 def _inode(status: os.stat_result) -> tuple[int, int]:
     return status.st_dev, status.st_ino
-
-
-def _send(read: Callable[[int, int], bytes], size_bytes: int, writer: SnapshotWriter) -> None:
-    offset = 0
-    while offset < size_bytes:
-        if not (data := read(min(_COPY_BYTES, size_bytes - offset), offset)):
-            raise EOFError("a file of the database has shrunk while it was saved")
-        offset += writer.write(data)
-
-
-def _receive(reader: SnapshotReader, size_bytes: int, path: Path) -> None:
-    with open(path, "wb") as file:
-        while file.tell() < size_bytes:
-            if not (data := reader.read(min(_COPY_BYTES, size_bytes - file.tell()))):
-                raise EOFError("the snapshot is truncated")
-            file.write(data)
 
 
 def _sync_folder(path: Path) -> None:

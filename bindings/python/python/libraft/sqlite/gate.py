@@ -1,4 +1,4 @@
-"""Holds new reads back. SQLite can truncate the WAL only at a moment when no read uses it."""
+"""Holds new reads back, to truncate the WAL or replace the file at a moment without reads."""
 
 import contextvars
 import math
@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 # No read waits longer than this, and none waits for a read that is older.
 WAIT_MAX_S = 5.0
+POLL_S = 0.005
 
 
 @dataclass(eq=False)
@@ -22,7 +23,7 @@ _own: contextvars.ContextVar[tuple[Read, ...]] = contextvars.ContextVar("libraft
 
 
 class Gate:
-    """Knows the open reads of a database. Any thread may use it, and no call waits."""
+    """Knows the open reads of a database. Any thread may use it, and only `drain` waits."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -62,6 +63,12 @@ class Gate:
             oldest = min((read.began for read in self._reads), default=time.monotonic())
             self._closed_until = oldest + WAIT_MAX_S
             return not self._reads
+
+    def drain(self) -> None:
+        """Closes the gate, and waits for the open reads as long as a new read would."""
+        deadline = time.monotonic() + WAIT_MAX_S
+        while not self.close() and time.monotonic() < min(self._closed_until, deadline):
+            time.sleep(POLL_S)
 
     def open(self) -> None:
         with self._lock:

@@ -33,7 +33,6 @@ from libraft.sqlite.window import Window
 
 # How many commands may share a transaction. Each statement may wait for the interpreter's lock.
 _SHARED_MAX = 32
-_GATE_POLL_S = 0.005
 _QUERY_WAIT_MAX_S = 0.5
 
 _log = logging.getLogger("libraft.sqlite")
@@ -179,7 +178,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         refuse_in_execute()
         file, deadline = self.__opened(), min(deadline, time.monotonic() + gate.WAIT_MAX_S)
         while (read := file.admit(deadline)) is None:
-            time.sleep(_GATE_POLL_S)
+            time.sleep(gate.POLL_S)
         with file.reading(read, is_query=is_query) as connection:
             yield connection
 
@@ -187,7 +186,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     async def _aread(self, deadline: float) -> AsyncIterator[sqlite3.Connection]:
         file, deadline = self.__opened(), min(deadline, time.monotonic() + gate.WAIT_MAX_S)
         while (read := file.admit(deadline)) is None:
-            await asyncio.sleep(_GATE_POLL_S)
+            await asyncio.sleep(gate.POLL_S)
         with file.reading(read) as connection:
             yield connection
 
@@ -387,7 +386,6 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             with file.receive(reader) as received:
                 row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
                 check_state("the database of the snapshot", row, self.schema)
-                received.execute("UPDATE libraft_applied SET entry = ?", [reader.info.index])
             self.__applied, self.__opened_index = self.__tables.applied(), 0
 
     def destroy(self) -> None:

@@ -41,7 +41,7 @@ class Applied(NamedTuple):
     """The row of `libraft_applied`."""
 
     entry: int = 0
-    """The applied index. After a snapshot, it may be that of an entry without a command."""
+    """The applied index. It may be that of an entry without a command."""
     formation: bytes = NO_FORMATION
     """The formation of the last command."""
     last_command: int = 0
