@@ -1439,6 +1439,9 @@ typedef struct libraft_credentials {
 //   the node serves none. Each client takes a file descriptor, and may connect to every node.
 //   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
 //   65,536.
+// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, and its
+//   backups, with Zstandard. Every node reads both forms, so you may change this at any start,
+//   node by node. What is already stored stays as it is. By default 0.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.

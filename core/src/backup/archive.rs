@@ -10,6 +10,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
+use crate::snapshot::compression::unpack;
 use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
@@ -257,12 +258,12 @@ impl<'a> Archive<'a> {
         content.reset(block.bytes as usize);
         let what = if !self.storage.get(&name, content)? {
             "is missing"
-        } else if Block::of(content) == *block {
-            return Ok(());
-        } else if BlockHash::of(content) == block.hash {
+        } else if !unpack(content, &block.hash, block.bytes) {
+            "is damaged: its content does not match the hash in its name"
+        } else if content.len() != block.bytes as usize {
             "is intact, but the manifest is damaged: it gives another length"
         } else {
-            "is damaged: its content does not match the hash in its name"
+            return Ok(());
         };
         let message = format!("{} {what}. The backups that need it are lost", self.display(&name));
         Err(Error::rejected(Code::Corrupted, message))

@@ -41,9 +41,9 @@ pub(crate) struct BackupManifest {
     pub(super) path: BackupPath,
     pub(crate) origin: BackupOrigin,
     pub(crate) snapshot: Manifest,
-    /// Total size of the blocks that this backup added to its chain.
-    written_bytes: u64,
-    /// The size of the chain's full backup.
+    /// Total size of the blocks that this backup added to its chain, as they are stored.
+    pub(super) written_bytes: u64,
+    /// The size of the chain's full backup, before any compression.
     full_bytes: u64,
     /// The size of its increments, up to this one.
     increments_bytes: u64,

@@ -11,6 +11,7 @@ use super::names::{ArchiveObject, BackupPath};
 use super::{Archive, Backup, BackupBaseline, BackupManifest, BackupOrigin};
 use crate::deliberate::{is_on, Bug};
 use crate::snapshot::block::BlockHash;
+use crate::snapshot::compression::compress;
 use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::BlockSink;
 use crate::snapshot::{Block, Manifest, SnapshotPoint};
@@ -35,6 +36,9 @@ pub(crate) struct BackupWriter {
     present: BTreeSet<BlockHash>,
     blocks: Vec<Block>,
     stream_bytes: u64,
+    compresses: bool,
+    /// The blocks that it has put: their plain length, and that in the archive.
+    added_bytes: u64,
     written_bytes: u64,
 }
 
@@ -66,8 +70,14 @@ impl BackupWriter {
             present,
             blocks: Vec::new(),
             stream_bytes: 0,
+            compresses: false,
+            added_bytes: 0,
             written_bytes: 0,
         })
+    }
+
+    pub(crate) fn with_compression(self, compresses: bool) -> BackupWriter {
+        BackupWriter { compresses, ..self }
     }
 
     /// Adds the next block of the state. Returns whether the chain has it. If not, `put` must
@@ -86,9 +96,12 @@ impl BackupWriter {
 
     /// Stores the content of a block that was added.
     pub(crate) fn put(&mut self, hash: BlockHash, content: &[u8]) -> Result<()> {
-        self.put_object(ArchiveObject::Block(self.path.chain, hash), content)?;
+        let frame = if self.compresses { compress(content) } else { None };
+        let object = frame.as_deref().map_or(content, Vec::as_slice);
+        self.put_object(ArchiveObject::Block(self.path.chain, hash), object)?;
         self.present.insert(hash);
-        self.written_bytes += content.len() as u64;
+        self.added_bytes += content.len() as u64;
+        self.written_bytes += object.len() as u64;
         Ok(())
     }
 
@@ -117,7 +130,8 @@ impl BackupWriter {
             Manifest { point: self.point.clone(), stream_bytes: self.stream_bytes, blocks };
         let origin = self.origin.clone();
         let base = self.base.as_ref();
-        let manifest = BackupManifest::new(self.path, origin, snapshot, self.written_bytes, base);
+        let mut manifest = BackupManifest::new(self.path, origin, snapshot, self.added_bytes, base);
+        manifest.written_bytes = self.written_bytes;
         self.put_object(ArchiveObject::Manifest(self.path), &manifest.encode())?;
         self.sync()?;
 

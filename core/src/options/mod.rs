@@ -128,6 +128,10 @@ pub struct NodeOptions {
     /// serves none. Each client takes a file descriptor, and may connect to every node. Without
     /// `cluster_key` or `certificate`, every client is an admin.
     pub clients_max: u64,
+    /// Compresses the snapshots that this node stores or sends, and its backups, with Zstandard.
+    /// Every node reads both forms, so you may change this at any start, node by node. What is
+    /// already stored stays as it is.
+    pub snapshot_compression: bool,
 }
 
 impl NodeOptions {
@@ -210,6 +214,7 @@ impl Default for NodeOptions {
             connector: None,
             memory_bytes_max: 2 << 30,
             clients_max: 0,
+            snapshot_compression: false,
         }
     }
 }

@@ -116,6 +116,7 @@ impl NodeStorage {
                 SnapshotStore::open(Arc::new(storage), &recovered, block_sizes)?
             }
         };
+        snapshots.set_compression(options.snapshot_compression);
         Ok(NodeStorage {
             data,
             presence,

@@ -17,6 +17,7 @@ pub struct SnapshotBuilder {
     store: SnapshotStore,
     point: SnapshotPoint,
     is_received: bool,
+    compresses: bool,
     /// Whether to keep the blocks if it is not finished.
     keeps_blocks: bool,
     blocks: Vec<Block>,
@@ -39,6 +40,7 @@ impl SnapshotBuilder {
         begin().or_else(|_| store.collect().and_then(|()| begin()))?;
         let failed_syncs = store.registry().blocks.failed_syncs();
         let builder = SnapshotBuilder {
+            compresses: store.compresses_at(point.feature_level()),
             store,
             point,
             is_received,
@@ -53,6 +55,11 @@ impl SnapshotBuilder {
             builder.store.put_mark(group_id, index).map_err(not_stored)?;
         }
         Ok(builder)
+    }
+
+    /// For a snapshot that has no membership to tell the level of its group.
+    pub(crate) fn set_feature_level(&mut self, feature_level: u32) {
+        self.compresses = self.store.compresses_at(feature_level);
     }
 
     /// The length of the stream so far in bytes.
@@ -76,7 +83,7 @@ impl SnapshotBuilder {
 
     /// Stores the content of a block that was added.
     pub(crate) fn put(&mut self, hash: &BlockHash, content: &[u8]) -> Result<()> {
-        let put = self.store.put_block(hash, content);
+        let put = self.store.put_block(hash, content, self.compresses);
         if put.as_ref().is_err_and(|error| error.code == Code::NoSpace) {
             // The log may need the space too.
             self.keeps_blocks = false;

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use super::block::BlockHash;
+use super::block::{BlockHash, BLOCK_BYTES_MAX};
+use super::compression::unpack;
 use super::store::FOLDERS;
 use crate::disk::{Disk, File, FileSystem, OpenMode};
 use crate::os::lock::Mutex;
+use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
@@ -143,12 +145,13 @@ impl DirectoryStorage {
     /// intact file of that name may already exist.
     fn keep_unsynced(&self, path: &Path) -> Result<()> {
         let unsynced = unsynced_path(path);
-        let mut content = Vec::new();
+        let mut content = Buffer::default();
         let file = self.disk.open(&unsynced, OpenMode::ReadWrite);
         let file = self.on_disk("open", &unsynced, file)?;
         let is_read = self.read_file(&unsynced, &*file, &mut content).is_ok();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        if is_read && BlockHash::parse(name) == Some(BlockHash::of(&content)) {
+        let hash = BlockHash::parse(name);
+        if is_read && hash.is_some_and(|hash| unpack(&mut content, &hash, BLOCK_BYTES_MAX)) {
             return self.sync_block(path, &*file);
         }
         self.on_disk("delete", &unsynced, self.disk.delete(&unsynced))

@@ -94,6 +94,11 @@ struct ManifestFields {
 }
 
 impl SnapshotPoint {
+    /// The feature level of the group as of `index`; 0 if it has no membership.
+    pub(crate) fn feature_level(&self) -> u32 {
+        Membership::from_bytes(&self.membership).map_or(0, |membership| membership.feature_level)
+    }
+
     /// Validates the values, which may come from a peer or a damaged file.
     ///
     /// **Errors**: `InvalidArgument`.

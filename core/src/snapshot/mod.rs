@@ -16,6 +16,7 @@ pub mod block;
 pub mod block_reader;
 mod block_table;
 mod builder;
+pub mod compression;
 mod deletion;
 mod directory_storage;
 pub mod exchange;

@@ -12,10 +12,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::block::{Block, BlockHash, BlockSizes};
+use super::block::{Block, BlockHash, BlockSizes, BLOCK_BYTES_MAX};
 use super::block_reader::BlockReader;
 use super::block_table::BlockState;
 use super::builder::SnapshotBuilder;
+use super::compression::{compress, unpack};
 use super::invariants::Invariants;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::opening::PendingScan;
@@ -26,7 +27,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::os::lock::{Mutex, MutexGuard, Signal};
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::ids::{GroupId, Index, Uuid, FEATURE_LEVEL_COMPRESSION};
 use crate::types::storage::Storage;
 
 pub(super) const BLOCKS: &str = "blocks/";
@@ -54,6 +55,7 @@ pub(super) struct SharedStore {
     pending_scan: Mutex<Option<PendingScan>>,
     /// A read has found a block missing or damaged since [`SnapshotStore::take_new_damage`].
     has_new_damage: AtomicBool,
+    has_compression: AtomicBool,
     pub(super) collector: OnceLock<Collector>,
     wait_fn: OnceLock<WaitFn>,
 }
@@ -77,10 +79,25 @@ impl SnapshotStore {
             invariants,
             pending_scan,
             has_new_damage: Default::default(),
+            has_compression: Default::default(),
             collector: Default::default(),
             wait_fn: Default::default(),
         };
         SnapshotStore { shared: Arc::new(shared) }
+    }
+
+    /// Sets the node's `snapshot_compression`, for the snapshots that begin from now on.
+    pub fn set_compression(&self, has_compression: bool) {
+        self.shared.has_compression.store(has_compression, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_compression(&self) -> bool {
+        self.shared.has_compression.load(Ordering::Relaxed)
+    }
+
+    /// Whether this node compresses the blocks that it stores for a group of this level.
+    pub(crate) fn compresses_at(&self, feature_level: u32) -> bool {
+        self.has_compression() && feature_level >= FEATURE_LEVEL_COMPRESSION
     }
 
     /// Fails once an invariant of the store was violated. Never blocks.
@@ -310,7 +327,12 @@ impl SnapshotStore {
 
     /// Stores a block that is in use. If there is no space, discards the blocks of
     /// interrupted transfers.
-    pub(super) fn put_block(&self, hash: &BlockHash, content: &[u8]) -> Result<()> {
+    pub(super) fn put_block(
+        &self,
+        hash: &BlockHash,
+        content: &[u8],
+        compresses: bool,
+    ) -> Result<()> {
         let mut registry = self.registry();
         self.shared.invariants.assert(registry.blocks.is_used(hash), "only a used block is put");
         if registry.blocks.is_trusted(hash) {
@@ -320,7 +342,8 @@ impl SnapshotStore {
         registry.blocks.failed(*hash);
         let failed_syncs = registry.blocks.failed_syncs();
         drop(registry);
-        self.put(&block_name(hash), content)?;
+        let frame = if compresses { compress(content) } else { None };
+        self.put(&block_name(hash), frame.as_deref().map_or(content, Vec::as_slice))?;
         self.registry().blocks.stored(*hash, failed_syncs);
         Ok(())
     }
@@ -361,7 +384,9 @@ impl SnapshotStore {
         let what = if !self.storage().get(&name, content)? {
             self.registry().blocks.failed(block.hash);
             "is missing"
-        } else if Block::of(content) == *block || is_on(Bug::ReadDamagedBlocks) {
+        } else if unpack(content, &block.hash, block.bytes) && content.len() == block.bytes as usize
+            || is_on(Bug::ReadDamagedBlocks)
+        {
             self.registry().blocks.verified(block.hash);
             return Ok(());
         } else {
@@ -377,7 +402,7 @@ impl SnapshotStore {
     pub(super) fn read_if_intact(&self, hash: &BlockHash, content: &mut Buffer) -> bool {
         content.grow_to(self.block_sizes().bytes_max as usize);
         let is_read = self.storage().get(&block_name(hash), content).is_ok_and(|found| found);
-        is_read && BlockHash::of(content) == *hash
+        is_read && unpack(content, hash, BLOCK_BYTES_MAX)
     }
 
     /// Makes earlier puts and removals durable.

@@ -43,6 +43,9 @@ use crate::boundary::{self, Input, Out};
 ///   the node serves none. Each client takes a file descriptor, and may connect to every node.
 ///   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
 ///   65,536.
+/// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, and its
+///   backups, with Zstandard. Every node reads both forms, so you may change this at any start,
+///   node by node. What is already stored stays as it is. By default 0.
 pub type libraft_node_tuning = *const c_char;
 
 /// The options of a group that are set by name: see TUNING.

@@ -9,8 +9,7 @@ use libraft::internals::chain::ByteChain;
 use libraft::internals::ids::{RaftId, Uuid};
 use libraft::internals::message::{Envelope, PeerIdentity, PeerMessage};
 use libraft::internals::security::{Security, TlsSession};
-use libraft::internals::snapshot::exchange;
-use libraft::internals::snapshot::Manifest;
+use libraft::internals::snapshot::{compression, exchange, Manifest};
 use libraft::internals::wire::frame::{self, HEADER_BYTES};
 use libraft::internals::wire::handshake::{decode_answer, HANDSHAKE_BYTES_MAX};
 use libraft::internals::wire::{
@@ -239,8 +238,12 @@ fn parts(bytes: &[u8]) {
 fn snapshot(bytes: &[u8]) {
     let _ = exchange::watch(bytes);
     let _ = Manifest::decode(bytes, "the network");
+    assert!(compression::decompressed_bytes(bytes, 1 << 16).is_none_or(|bytes| bytes <= 1 << 16));
 }
 
 fn snapshot_seeds() -> Vec<Vec<u8>> {
-    (0..8).map(|kind| vec![kind; 64]).collect()
+    // A frame of Zstandard: 200 times the letter x.
+    let frame = b"\x28\xb5\x2f\xfd\x20\xc8\x43\x06\x00x".to_vec();
+    assert_eq!(compression::decompressed_bytes(&frame, 200), Some(200));
+    (0..13).map(|kind| vec![kind; 64]).chain([frame]).collect()
 }

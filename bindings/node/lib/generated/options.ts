@@ -153,6 +153,12 @@ export interface NodeOptions {
    * or `certificate`, every client is an admin. By default 0; from 0 to 65,536.
    */
   clientsMax?: number | undefined;
+  /**
+   * Compresses the snapshots that this node stores or sends, and its backups, with Zstandard. Every
+   * node reads both forms, so you may change this at any start, node by node. What is already
+   * stored stays as it is. By default false.
+   */
+  snapshotCompression?: boolean | undefined;
 }
 
 /** @internal */
@@ -186,6 +192,7 @@ export const nodeOptionNames = [
   'connector',
   'memoryBytesMax',
   'clientsMax',
+  'snapshotCompression',
 ];
 
 /**

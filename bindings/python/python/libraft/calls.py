@@ -57,6 +57,7 @@ class Node(idioms.NodeIdioms):
         connector: Callable[[int, str], socket.socket] | None = None,
         memory_bytes_max: int = 2147483648,
         clients_max: int = 0,
+        snapshot_compression: bool = False,
         timeout: Duration | None = DEFAULT,
     ) -> Node:
         """Opens a node: opens its data directory, recovers the log, and listens for connections.
@@ -147,6 +148,9 @@ class Node(idioms.NodeIdioms):
                 With 0, the node serves none. Each client takes a file descriptor, and may connect
                 to every node. Without `cluster_key` or `certificate`, every client is an admin. By
                 default 0; from 0 to 65,536.
+            snapshot_compression: Compresses the snapshots that this node stores or sends, and its
+                backups, with Zstandard. Every node reads both forms, so you may change this at any
+                start, node by node. What is already stored stays as it is. By default False.
         """
         options = {
             "cluster": cluster,
@@ -177,6 +181,7 @@ class Node(idioms.NodeIdioms):
             "connector": connector,
             "memory_bytes_max": memory_bytes_max,
             "clients_max": clients_max,
+            "snapshot_compression": snapshot_compression,
         }
         return run("Runtime.open_node", timeout, RUNTIME, options)
 

@@ -139,6 +139,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["since_seconds", "sinceSeconds", "sinceSeconds"],
     ["sleeping_groups", "sleepingGroups", "sleepingGroups"],
     ["snapshot_bytes", "snapshotBytes", "snapshotBytes"],
+    ["snapshot_compression", "snapshotCompression", "snapshotCompression"],
     ["snapshot_directory", "snapshotDirectory", "snapshotDirectory"],
     ["snapshot_entries", "snapshotEntries", "snapshotEntries"],
     ["snapshot_index", "snapshotIndex", "snapshotIndex"],

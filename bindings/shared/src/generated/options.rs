@@ -32,6 +32,7 @@ impl Options for libraft::NodeOptions {
         "connector",
         "memory_bytes_max",
         "clients_max",
+        "snapshot_compression",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -68,6 +69,7 @@ impl Options for libraft::NodeOptions {
             "connector" => self.connector = option.read()?,
             "memory_bytes_max" => self.memory_bytes_max = option.read()?,
             "clients_max" => self.clients_max = option.read()?,
+            "snapshot_compression" => self.snapshot_compression = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

@@ -180,6 +180,7 @@ impl<'a> Archives<'a> {
                 bytes_max = manifest.snapshot.state_bytes();
             }
             let mut builder = store.begin_received(point)?;
+            builder.set_feature_level(membership.feature_level);
             let mut content = Buffer::default();
             for block in manifest.snapshot.blocks.iter() {
                 let Some(left_bytes) = bytes_max.checked_sub(block.bytes.into()) else { break };

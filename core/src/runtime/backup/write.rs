@@ -193,7 +193,8 @@ impl Backups {
         point: &SnapshotPoint,
         kind: MachineKind,
     ) -> Result<BackupWriter> {
-        call.writer(&self.cluster, kind, self.system.unix_seconds(), point.clone())
+        let writer = call.writer(&self.cluster, kind, self.system.unix_seconds(), point.clone())?;
+        Ok(writer.with_compression(self.store.compresses_at(point.feature_level())))
     }
 
     /// `work` returns `None` if the backup must begin again.

@@ -134,9 +134,10 @@ impl SendJob {
         let timeout = transfers.silence_max();
         let (stream, _) = dial(&transfers.inbox, system, &request, timeout, || progress.proceed())?;
         let framed = transfers.connect(&progress, stream)?;
+        let compresses = transfers.store.has_compression();
         // The source may be one of the program's callbacks.
         catch_panic("sending a snapshot", || {
-            send_snapshot(framed, begin, source, move |bytes| progress.moved(bytes))
+            send_snapshot(framed, begin, source, compresses, move |bytes| progress.moved(bytes))
         })
     }
 

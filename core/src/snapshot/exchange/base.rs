@@ -56,6 +56,11 @@ struct RecipePart {
 }
 
 impl Recipe {
+    /// The length of the chunks that the peer must send.
+    pub fn missing_bytes(&self) -> usize {
+        self.0.iter().filter(|part| part.source.is_none()).map(|part| part.bytes).sum()
+    }
+
     /// For each chunk, whether the peer must send it.
     pub fn missing(&self) -> impl Iterator<Item = bool> + '_ {
         self.0.iter().map(|part| part.source.is_none())

@@ -71,6 +71,8 @@ pub(super) enum TransferMessage<'a> {
     Accept {
         /// The receiver has no blocks, and answers no offer.
         wants_all: bool,
+        /// It takes Data that is compressed. 1.0.0-rc.1 does not.
+        reads_compressed: bool,
     },
     Offer(Vec<Block>),
     Want(Want),
@@ -79,6 +81,7 @@ pub(super) enum TransferMessage<'a> {
     WantChunks(ChunkBits),
     Data {
         number: u64,
+        /// Compressed if it is shorter than what was asked for.
         content: &'a [u8],
     },
     End {
@@ -139,6 +142,8 @@ struct WireOffer {
 struct WireAccept {
     #[prost(bool, tag = "1")]
     wants_all: bool,
+    #[prost(bool, tag = "2")]
+    reads_compressed: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -177,8 +182,8 @@ impl TransferMessage<'_> {
             TransferMessage::Offer(blocks) => {
                 (OFFER, WireOffer { blocks: encode_blocks(blocks) }.encode_to_vec())
             }
-            TransferMessage::Accept { wants_all } => {
-                (ACCEPT, WireAccept { wants_all: *wants_all }.encode_to_vec())
+            &TransferMessage::Accept { wants_all, reads_compressed } => {
+                (ACCEPT, WireAccept { wants_all, reads_compressed }.encode_to_vec())
             }
             TransferMessage::Want(want) => (WANT, want.encode_to_vec()),
             TransferMessage::Chunks(chunks) => {
@@ -265,7 +270,10 @@ fn decode(body: &[u8]) -> Option<TransferMessage<'_>> {
             let offer = WireOffer::decode(rest).ok()?;
             TransferMessage::Offer(decode_blocks(&offer.blocks, OFFER_BLOCKS_MAX)?)
         }
-        ACCEPT => TransferMessage::Accept { wants_all: WireAccept::decode(rest).ok()?.wants_all },
+        ACCEPT => {
+            let WireAccept { wants_all, reads_compressed } = WireAccept::decode(rest).ok()?;
+            TransferMessage::Accept { wants_all, reads_compressed }
+        }
         WANT => TransferMessage::Want(Want::decode(rest).ok()?),
         CHUNKS => {
             let WireChunks { chunks } = WireChunks::decode(rest).ok()?;

@@ -11,6 +11,7 @@ use super::message::{
 };
 use crate::snapshot::block::Block;
 use crate::snapshot::builder::{not_stored, SnapshotBuilder};
+use crate::snapshot::compression::decompress;
 use crate::snapshot::manifest::Manifest;
 use crate::snapshot::store::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
@@ -28,7 +29,7 @@ use crate::types::error::{Code, Error, Result};
 /// of stream bytes that this node has.
 ///
 /// **Threads**: blocks until the transfer ends.
-/// **Memory**: three blocks, 36 bytes for each block of the snapshot, and up to 1 KiB for each of
+/// **Memory**: three blocks, two more with compression, 36 bytes for each block of the snapshot, and up to 1 KiB for each of
 /// the [`DeltaBase`].
 /// **Errors**: those of [`FramedStream`]; the error of `accept`; the peer's reason if it aborted;
 /// `TooLarge`; `NoSpace`, `Io` and other errors from the store.
@@ -76,7 +77,8 @@ fn receive(
         offered: 0,
         digest: BlocksDigest::default(),
     };
-    framed.send(&TransferMessage::Accept { wants_all: receiver.wants_all }.encode(), &[])?;
+    let accept = TransferMessage::Accept { wants_all: receiver.wants_all, reads_compressed: true };
+    framed.send(&accept.encode(), &[])?;
     let manifest = receiver.run(framed)?;
     Ok((begin, manifest))
 }
@@ -213,6 +215,13 @@ impl<P: FnMut(u64)> SnapshotReceiver<P> {
             return Err(broken(&format!("block {number} arrived, but was not expected")));
         };
         let DueBlock { block, parts, .. } = due;
+        let wanted_bytes = match &parts {
+            WantedChunks::Some(recipe) => recipe.missing_bytes(),
+            _ => block.bytes as usize,
+        };
+        // A damaged frame fails below, like any other content that is too short.
+        let plain = if sent.len() < wanted_bytes { decompress(sent, wanted_bytes) } else { None };
+        let sent = plain.as_deref().map_or(sent, Vec::as_slice);
         let assembled = match (parts, &mut self.base) {
             (WantedChunks::Some(recipe), Some(base)) => {
                 Some(base.assemble(&recipe, sent).ok_or_else(|| {

@@ -12,6 +12,7 @@ use crate::machine::SnapshotSaver;
 use crate::os::memory::Buffer;
 use crate::snapshot::block::{Block, BlockSizes};
 use crate::snapshot::block_reader::BlockReader;
+use crate::snapshot::compression::compress;
 use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::{BlockSink, BlockWriter};
 use crate::types::error::{Code, Error, Result};
@@ -27,19 +28,21 @@ pub enum SnapshotSource {
 
 /// Sends a snapshot. On success, the peer has the whole snapshot, verified and durable. Nothing is
 /// read from `source` before the peer has accepted it, and only the blocks that it lacks are sent.
+/// They are compressed if the sender `compresses`, and the peer can read that.
 ///
 /// `progress` is called after each block with the number of stream bytes that the peer has, or that
 /// are in flight.
 ///
 /// **Threads**: blocks until the transfer ends. The writes of a live source fail from then on, but
 /// the state machine itself cannot be interrupted.
-/// **Memory**: one block, and the changed chunks of one.
+/// **Memory**: one block, the changed chunks of one, and either of them compressed.
 /// **Errors**: those of [`FramedStream`]; the peer's reason if it refused; `Corrupted` or `Io` if
 /// the stored snapshot cannot be read; `SaveFailed` if the state machine failed.
 pub fn send_snapshot(
     framed: FramedStream,
     begin: &Begin,
     source: SnapshotSource,
+    compresses: bool,
     progress: impl FnMut(u64) + Send + 'static,
 ) -> Result<()> {
     if let SnapshotSource::Stored(reader) = &source {
@@ -55,16 +58,20 @@ pub fn send_snapshot(
         framed,
         progress,
         wants_all: false,
+        compresses,
         blocks: 0,
         stream_bytes: 0,
         digest: BlocksDigest::default(),
     };
     sender.send_message(&TransferMessage::Begin(begin.clone()))?;
-    sender.wants_all = match sender.answer()? {
-        TransferMessage::Accept { wants_all } => wants_all,
+    match sender.answer()? {
+        TransferMessage::Accept { wants_all, reads_compressed } => {
+            sender.wants_all = wants_all;
+            sender.compresses &= reads_compressed;
+        }
         TransferMessage::Done => return Ok(()),
         _ => return Err(broken("the peer did not say whether it accepts the snapshot")),
-    };
+    }
     let sent = match source {
         SnapshotSource::Stored(reader) => sender.send_stored(reader),
         SnapshotSource::Live { saver, sizes, keys } => {
@@ -106,6 +113,7 @@ struct SnapshotSender<P> {
     progress: P,
     /// The peer wants all blocks, so it does not answer offers.
     wants_all: bool,
+    compresses: bool,
     blocks: usize,
     stream_bytes: u64,
     digest: BlocksDigest,
@@ -192,6 +200,8 @@ impl<P: FnMut(u64) + Send> SnapshotSender<P> {
             wanted.select(content, chunks, &mut self.selected);
         }
         let content = if chunks.is_empty() { content } else { &self.selected[..] };
+        let frame = if self.compresses { compress(content) } else { None };
+        let content = frame.as_deref().map_or(content, Vec::as_slice);
         let head = TransferMessage::Data { number, content }.encode();
         let sent = self.framed.send(&head, content);
         sent.map_err(|error| self.underlying_refusal(error))

@@ -17,18 +17,23 @@ use super::message::*;
 use crate::disk::{Disk, MemoryDisk};
 use crate::machine::{MachineError, MachineResult, PreparedSnapshot, SnapshotWriter};
 use crate::os::stream::Stream;
+use crate::replica::{ConfiguredRole, MemberRecord, Membership};
+use crate::snapshot::compression::compress;
+use crate::snapshot::writer::BlockSink;
 use crate::snapshot::{
     self, Block, BlockSizes, DirectoryStorage, FramedStream, Manifest, Pace, SnapshotPoint,
     SnapshotSource, SnapshotStore, TransferLink, Unlimited,
 };
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::types::storage::Storage;
 use crate::wire::frame::HEADER_BYTES;
 
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
-const ACCEPT_ALL: TransferMessage<'_> = TransferMessage::Accept { wants_all: true };
+const ACCEPT_ALL: TransferMessage<'_> =
+    TransferMessage::Accept { wants_all: true, reads_compressed: false };
 const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// The two ends of a connection.
@@ -49,7 +54,7 @@ fn send_snapshot(
     silence_max: Duration,
     progress: impl FnMut(u64) + Send + 'static,
 ) -> Result<()> {
-    snapshot::send_snapshot(framed(stream, silence_max), begin, source, progress)
+    snapshot::send_snapshot(framed(stream, silence_max), begin, source, false, progress)
 }
 
 fn receive_snapshot(
@@ -521,6 +526,133 @@ fn only_what_the_receiver_does_not_have_is_sent() {
     }
 }
 
+/// Rows that compress well, and are all different.
+fn rows(count: usize) -> Vec<u8> {
+    let mut random = random();
+    let mut row = |_| format!("<row><number>{}</number><note>none</note></row>", random() % 99_999);
+    (0..count).flat_map(|number| row(number).into_bytes()).collect()
+}
+
+fn at_level(feature_level: u32, point: SnapshotPoint) -> SnapshotPoint {
+    let node = PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) };
+    let mut membership = Membership::new(RaftId::new(2));
+    membership.members.push(MemberRecord::new(
+        RaftId::FIRST,
+        node,
+        "host:1",
+        ConfiguredRole::Voter,
+    ));
+    membership.feature_level = feature_level;
+    SnapshotPoint { membership: membership.to_bytes(), ..point }
+}
+
+fn save(store: &SnapshotStore, point: SnapshotPoint, content: &[u8]) {
+    let mut writer = store.begin(point).unwrap();
+    writer.write_all(content).unwrap();
+    writer.finish(Ok(())).unwrap();
+}
+
+fn compressing(disk: &MemoryDisk, has_compression: bool) -> SnapshotStore {
+    let store = open_chunked(disk);
+    store.set_compression(has_compression);
+    store
+}
+
+/// Sends the newest snapshot as a node does. Returns the number of bytes sent, and the result.
+fn transfer_counted(from: &SnapshotStore, to: &SnapshotStore) -> (u64, Result<()>) {
+    let reader = from.open_newest(3).unwrap();
+    let Manifest { point, stream_bytes, .. } = (**reader.manifest()).clone();
+    let begin = Begin { point, stream_bytes, ..begin() };
+    let sent = Arc::new(AtomicU64::new(0));
+    let (result, _) = against_receiver(to, |stream| {
+        let counted: Box<dyn Stream> =
+            Box::new(Counted { stream: stream.into(), sent: sent.clone() });
+        let source = SnapshotSource::Stored(reader);
+        let framed = framed(counted, STALL_MAX);
+        snapshot::send_snapshot(framed, &begin, source, from.has_compression(), drop)
+    });
+    (sent.load(Ordering::Relaxed), result)
+}
+
+#[test]
+fn each_node_compresses_what_it_stores_and_sends_as_its_own_option_says_and_reads_both() {
+    let state = rows(10_000);
+    let is_compressed = |bytes: u64| bytes < state.len() as u64 / 3;
+    for (sender_has, receiver_has) in [(false, false), (false, true), (true, false), (true, true)] {
+        let disks = [MemoryDisk::new(), MemoryDisk::new()];
+        let from = compressing(&disks[0], sender_has);
+        save(&from, at_level(2, point()), &state);
+        let (sent, result) = transfer_counted(&from, &compressing(&disks[1], receiver_has));
+        result.unwrap();
+        assert_eq!(is_compressed(sent), sender_has, "{sent} bytes were sent");
+        for (disk, had) in disks.iter().zip([sender_has, receiver_has]) {
+            assert_eq!(is_compressed(disk.used_bytes()), had);
+            assert!(read(&compressing(&disk.crash(1), !had)) == state);
+        }
+    }
+}
+
+#[test]
+fn nothing_is_compressed_that_the_first_release_would_have_to_read() {
+    let state = rows(2000);
+    let disk = MemoryDisk::new();
+    let from = compressing(&disk, true);
+    save(&from, at_level(1, point()), &state);
+    assert!(disk.used_bytes() > state.len() as u64);
+    let (ours, theirs) = connection();
+    let recorder = thread::spawn(move || record_sender(theirs));
+    let begin = Begin { point: at_level(1, point()), ..begin() };
+    snapshot::send_snapshot(framed(ours, STALL_MAX), &begin, stored(&from), true, drop).unwrap();
+    assert!(recorder.join().unwrap().len() > state.len());
+}
+
+#[test]
+fn compressed_blocks_are_the_base_of_a_transfer_whose_changed_chunks_are_compressed() {
+    let old = rows(20_000);
+    let new = Vec::from_iter(old.chunks(12_000)).join(&[b'+'; 3000][..]);
+    let sent = [false, true].map(|has_compression| {
+        let from = compressing(&MemoryDisk::new(), has_compression);
+        let to = compressing(&MemoryDisk::new(), true);
+        save(&from, at_level(2, point()), &new);
+        save(&to, at_level(2, older()), &old);
+        let (sent, result) = transfer_counted(&from, &to);
+        result.unwrap();
+        assert!(read(&to) == new);
+        sent
+    });
+    assert!(sent[0] < new.len() as u64 / 2 && sent[1] < sent[0] / 2, "{sent:?}");
+}
+
+#[test]
+fn compressed_blocks_that_were_not_synced_yet_survive_the_death_of_the_process() {
+    let state = rows(5000);
+    let from = compressing(&MemoryDisk::new(), true);
+    save(&from, at_level(2, point()), &state);
+    let disk = MemoryDisk::new();
+    let mut builder = compressing(&disk, true).begin_received(at_level(2, point())).unwrap();
+    let mut reader = from.open_newest(3).unwrap();
+    while let Some(content) = reader.next_block().unwrap() {
+        builder.take(content).unwrap();
+    }
+    let to = compressing(&disk.image(), false);
+    let (sent, result) = transfer_counted(&from, &to);
+    result.unwrap();
+    assert!(read(&to) == state && sent < 2000, "{sent} bytes were sent");
+}
+
+#[test]
+fn a_frame_that_is_damaged_or_longer_than_its_block_is_refused() {
+    let block = rows(100);
+    let frame = compress(&block).unwrap();
+    let bomb = compress(&vec![0; 16 << 20]).unwrap();
+    for sent in [&frame[..frame.len() - 1], &frame.repeat(2), &bomb] {
+        assert!(sent.len() < block.len());
+        let start = TransferMessage::Begin(begin());
+        let error = refusal_of(&[(start, &[]), (offer(&[&block]), &[]), (data(0), sent)]);
+        assert!(error.message.contains("not the one that was offered"), "{error}");
+    }
+}
+
 /// Counts what is sent over a connection.
 struct Counted {
     stream: Box<dyn Stream>,
@@ -846,7 +978,14 @@ fn a_sender_leaves_out_the_blocks_that_a_receiver_does_not_want() {
                 match TransferMessage::decode(framed.receive(1 << 20).unwrap()).unwrap() {
                     TransferMessage::Begin(_) => {
                         framed
-                            .send(&TransferMessage::Accept { wants_all: false }.encode(), &[])
+                            .send(
+                                &TransferMessage::Accept {
+                                    wants_all: false,
+                                    reads_compressed: false,
+                                }
+                                .encode(),
+                                &[],
+                            )
                             .unwrap();
                     }
                     TransferMessage::Offer(blocks) => {

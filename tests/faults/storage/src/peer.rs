@@ -43,7 +43,7 @@ pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Resul
     let ours = framed(TcpStream::connect(listener.local_addr()?)?)?;
     let theirs = framed(listener.accept()?.0)?;
     let sender = std::thread::spawn(move || {
-        send_snapshot(theirs, &begin, SnapshotSource::Stored(reader), |_| {})
+        send_snapshot(theirs, &begin, SnapshotSource::Stored(reader), true, |_| {})
     });
     receive_snapshot(ours, store, |_| Ok(()), 1 << 30, |_| {})?;
     sender.join().map_err(|_| "the sender panicked")??;

@@ -100,6 +100,8 @@ impl World {
             seed: self.hub.core().random.next(),
         };
         let mut options = node.options.clone();
+        // Chosen anew at each start. The storage of large states must recognize their filler.
+        options.snapshot_compression = around.seed % 2 == 0 && !self.has_large_state();
         if let Some(store) = node.storage.clone() {
             let store = CalledStore { store, run: run.clone() };
             options.snapshot_storage = if self.has_large_state() {

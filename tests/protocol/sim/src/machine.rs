@@ -206,7 +206,9 @@ impl RegisterMachine {
         for section in 0..(self.shape.padding / SECTION_BYTES) as u64 {
             let seed = if section % 4 == 0 { registers.hash } else { section };
             let mut filler = Random::new(seed);
-            let words = (0..SECTION_BYTES / 8).flat_map(|_| filler.next().to_le_bytes());
+            // Every other section can be compressed.
+            let mask = if section % 2 == 0 { u64::MAX } else { 0x0f0f_0f0f_0f0f_0f0f };
+            let words = (0..SECTION_BYTES / 8).flat_map(|_| (filler.next() & mask).to_le_bytes());
             bytes.extend(words);
         }
         bytes.extend(of_this_save);

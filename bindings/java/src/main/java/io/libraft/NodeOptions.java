@@ -327,4 +327,17 @@ public final class NodeOptions extends Options {
         set("clientsMax", clientsMax);
         return this;
     }
+
+    /**
+     * Compresses the snapshots that this node stores or sends, and its backups, with Zstandard.
+     * Every node reads both forms, so you may change this at any start, node by node. What is
+     * already stored stays as it is.
+     *
+     * @param snapshotCompression By default false.
+     * @return this
+     */
+    public NodeOptions snapshotCompression(boolean snapshotCompression) {
+        set("snapshotCompression", snapshotCompression);
+        return this;
+    }
 }
