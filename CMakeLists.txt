@@ -43,10 +43,17 @@ endif()
 # its SONAME, which is not the name that cargo gives the file.
 cmake_path(GET soname FILENAME loaded)
 set(loaded "${PROJECT_BINARY_DIR}/${loaded}")
+set(static "${PROJECT_BINARY_DIR}/libraft.a")
+cmake_path(REPLACE_FILENAME LIBRAFT_CARGO rustc OUTPUT_VARIABLE rustc)
+set(copy_static env "RUSTC=${rustc}" sh ffi/package/rename-zstd)
+if(NOT CMAKE_HOST_UNIX)
+  set(copy_static copy_if_different)
+endif()
 add_custom_target(libraft_cargo ALL
   COMMAND "${LIBRAFT_CARGO}" build --locked -p libraft-ffi ${cargo_flags}
   COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${built}/${shared}" "${loaded}"
-  BYPRODUCTS "${loaded}" "${built}/libraft.a" ${import_library}
+  COMMAND "${CMAKE_COMMAND}" -E ${copy_static} "${built}/libraft.a" "${static}"
+  BYPRODUCTS "${loaded}" "${static}" ${import_library}
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
   USES_TERMINAL VERBATIM)
 
@@ -55,7 +62,7 @@ set_target_properties(libraft::libraft PROPERTIES
   IMPORTED_LOCATION "${loaded}" IMPORTED_SONAME ${soname} IMPORTED_IMPLIB "${import_library}")
 add_library(libraft::libraft_static STATIC IMPORTED GLOBAL)
 set_target_properties(libraft::libraft_static PROPERTIES
-  IMPORTED_LOCATION "${built}/libraft.a" INTERFACE_LINK_LIBRARIES "${system_libraries}")
+  IMPORTED_LOCATION "${static}" INTERFACE_LINK_LIBRARIES "${system_libraries}")
 foreach(library libraft::libraft libraft::libraft_static)
   target_include_directories(${library} INTERFACE "${PROJECT_SOURCE_DIR}/include")
   add_dependencies(${library} libraft_cargo)

@@ -99,6 +99,7 @@ sim: ## one simulated world: SEED=1 STEPS=10000 WITHOUT=loss,kill; or one after 
 lib: ## libraft.so and libraft.a, in target/release
 	@.ci/setup build
 	$(CARGO_BUILD) -p libraft-ffi
+	@ffi/package/rename-zstd $(BUILD)/libraft.a
 
 raftctl: ## the command line tool for operators, target/release/raftctl
 	@.ci/setup build
