@@ -1281,7 +1281,7 @@ typedef struct libraft_state_machine {
   // One of LIBRAFT_MACHINE_...
   int32_t kind;
   // 1 if `apply` takes only microseconds and never blocks. An event loop of the node then calls
-  // it directly, which saves two thread switches. Otherwise 0.
+  // it directly, which saves a thread switch. Otherwise 0.
   int32_t quick;
   // If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
   // and `release_snapshot`. Do not free the queue before the group is stopped. The thread that

@@ -183,7 +183,8 @@ impl<T> Reply<T> {
         &self.cancellation
     }
 
-    /// Answers the request. The next request may begin before this returns.
+    /// Answers the request. The next request may begin before this returns. If `apply` is answered
+    /// within the library's call, its proposals complete when that returns, or at the next tick.
     pub fn send(mut self, result: MachineResult<T>) {
         self.answer(result);
     }

@@ -77,7 +77,7 @@ pub trait StateMachine<R: IntoEntryResult = Bytes>: Send + 'static {
     }
 
     /// Whether `apply` takes microseconds and never blocks. An event loop then calls it directly,
-    /// which saves two thread switches. Other groups may apply at the same time. Asked once, when
+    /// which saves a thread switch. Other groups may apply at the same time. Asked once, when
     /// the group starts.
     fn quick(&self) -> bool {
         false

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::event_loop::assembly::{make_event_loop, transport_options, LoopIo};
 use super::event_loop::lock::LoopLock;
-use super::event_loop::EventLoop;
 use super::node::NodeHandle;
 use super::storage::{Disks, NodeStorage};
 use super::supervisor::{catch_panic, POLL_INTERVAL};
@@ -69,6 +68,7 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
         random.next(),
     );
     let (sockets, waker) = TcpSockets::bind(&mut transport)?;
+    let poll = sockets.poll();
     let connected = LoopIo {
         address: sockets.local_address().to_string(),
         network: Transport::new(Box::new(sockets), transport),
@@ -79,7 +79,8 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
     let identity = directory.identity().clone();
     let event_loop = make_event_loop(options, identity, storage, connected, random);
     let node = event_loop.node().clone();
-    start_threads(&node, event_loop, directory)?;
+    let standby_after = STANDBY_AFTER.min(Duration::from_millis(node.options().tick_ms));
+    start_threads(&node, LoopLock::new(event_loop, poll, standby_after), directory)?;
     node.machine_snapshots().wait_for_storage();
     let NodeStatus { node_id, cluster, address, boot_counter, .. } = node.status();
     tracing::info!(
@@ -105,13 +106,13 @@ fn security(options: &NodeOptions) -> Result<Option<Arc<Security>>> {
 /// all have exited and the directory is released when this returns.
 fn start_threads(
     node: &Arc<NodeHandle>,
-    event_loop: EventLoop,
+    loop_lock: Arc<LoopLock>,
     directory: Directory,
 ) -> Result<()> {
     let (report, reported) = mpsc::sync_channel(1);
     let worker_node = node.clone();
     let worker = spawn("libraft-worker", SignalMask::current(), move || {
-        run_worker(&worker_node, event_loop, directory, &report);
+        run_worker(&worker_node, loop_lock, directory, &report);
     })?;
     let ended = || Err(Error::rejected(Code::Internal, "the worker thread ended at once"));
     let started = reported.recv().unwrap_or_else(|_| ended());
@@ -128,12 +129,10 @@ fn start_threads(
 /// The body of the worker thread.
 fn run_worker(
     node: &Arc<NodeHandle>,
-    event_loop: EventLoop,
+    loop_lock: Arc<LoopLock>,
     directory: Directory,
     report: &mpsc::SyncSender<Result<()>>,
 ) {
-    let standby_after = STANDBY_AFTER.min(Duration::from_millis(node.options().tick_ms));
-    let loop_lock = Arc::new(LoopLock::new(event_loop, node.inbox().clone(), standby_after));
     let AuxiliaryThreads { completion, standby } = match start_auxiliary_threads(node, &loop_lock) {
         Ok(started) => started,
         Err(error) => {
@@ -147,9 +146,10 @@ fn run_worker(
     let worked = catch_panic("the event loop", || loop_lock.work());
     loop_lock.stop_standby();
     let _ = standby.join();
-    let result = catch_panic("the end of the node", || match Arc::try_unwrap(loop_lock) {
-        Ok(loop_lock) => loop_lock.into_loop().close(worked, directory, completion),
-        Err(_) => Err(Error::rejected(Code::Internal, "the event loop is still in use")),
+    let result = catch_panic("the end of the node", || {
+        let event_loop = loop_lock.take_loop().expect("only the worker ends the loop");
+        drop(loop_lock);
+        event_loop.close(worked, directory, completion)
     });
     // These have already stopped, unless `close` panicked.
     node.machine_threads().stop();
@@ -183,8 +183,8 @@ fn start_auxiliary_threads(
     loop_lock: &Arc<LoopLock>,
 ) -> Result<AuxiliaryThreads> {
     let for_thread = node.clone();
-    let completion =
-        spawn("libraft-notify", SignalMask::current(), move || for_thread.completions().run())?;
+    let run = move || for_thread.completions().run(Some(for_thread.inbox()));
+    let completion = spawn("libraft-notify", SignalMask::current(), run)?;
     match start_machines_and_standby(node, loop_lock) {
         Ok(standby) => Ok(AuxiliaryThreads { completion, standby }),
         Err(error) => {

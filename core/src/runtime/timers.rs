@@ -81,7 +81,7 @@ impl Timers {
     pub(crate) fn standalone() -> Result<Arc<Timers>> {
         let timers = Timers::without_node();
         let completions = timers.completions.clone();
-        timers.system.spawn("libraft-notify", Box::new(move || completions.run()))?;
+        timers.system.spawn("libraft-notify", Box::new(move || completions.run(None)))?;
         timers.start().inspect_err(|_| timers.completions.stop())?;
         Ok(timers)
     }

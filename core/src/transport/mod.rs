@@ -82,8 +82,8 @@ pub use resolver::resolve_on_thread;
 pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Resolved, Socket, SocketEvent, Sockets};
 pub use supplied::SuppliedSocket;
-pub use tcp::TcpSockets;
 pub(crate) use tcp::POLL_AGAIN;
+pub use tcp::{SocketPoll, TcpSockets};
 
 use connection::{Connection, ConnectionPhase, DialId};
 use connector::{ConnectionFailure, Dial, RunningConnectorCall};

@@ -15,6 +15,7 @@ use super::sockets::{Resolved, Socket, SocketEvent, Sockets};
 use super::supplied::SuppliedSocket;
 use super::TransportOptions;
 use crate::os::fork::CloseOnFork;
+use crate::os::lock::Mutex;
 use crate::os::socket::{self, OwnedSocket, SEND_FLAGS};
 use crate::os::spin::AdaptiveSpin;
 use crate::os::stream::{self, Stream};
@@ -38,17 +39,26 @@ const CONTENDED_AFTER: Duration = Duration::from_micros(20);
 pub(crate) const POLL_AGAIN: Duration = Duration::from_millis(10);
 
 pub struct TcpSockets {
-    poll: mio::Poll,
+    poll: Arc<SocketPoll>,
     registry: Arc<Registry>,
-    events: mio::Events,
     listener: CloseOnFork<TcpListener>,
     local_address: SocketAddr,
     resolver: Resolver,
+    /// Why the poll whose events were last taken has failed, if it has.
+    poll_failure: Option<Error>,
+}
+
+/// What an event loop sleeps in. Meanwhile another thread may use the sockets.
+pub struct SocketPoll(Mutex<PollState>);
+
+struct PollState {
+    poll: mio::Poll,
+    events: mio::Events,
     spin: AdaptiveSpin,
     /// When the last wait ended.
     awake_since: Instant,
     /// Why the last poll failed, if it did.
-    poll_failure: Option<Error>,
+    failure: Option<Error>,
 }
 
 impl TcpSockets {
@@ -71,15 +81,19 @@ impl TcpSockets {
         registry
             .register(&mut *listener, LISTENER, Interest::READABLE)
             .map_err(|error| listen_error(&options.listen_address, &error))?;
-        let sockets = TcpSockets {
+        let poll = PollState {
             poll,
-            registry,
             events: mio::Events::with_capacity(EVENTS_PER_POLL),
+            spin: AdaptiveSpin::new(MOST, STREAK),
+            awake_since: Instant::now(),
+            failure: None,
+        };
+        let sockets = TcpSockets {
+            poll: Arc::new(SocketPoll(Mutex::new(poll))),
+            registry,
             listener,
             local_address,
             resolver: Resolver::new(),
-            spin: AdaptiveSpin::new(MOST, STREAK),
-            awake_since: Instant::now(),
             poll_failure: None,
         };
         Ok((sockets, waker))
@@ -90,18 +104,50 @@ impl TcpSockets {
         self.local_address
     }
 
+    pub(crate) fn poll(&self) -> Arc<SocketPoll> {
+        self.poll.clone()
+    }
+
     fn socket(&self, stream: CloseOnFork<TcpStream>) -> TcpSocket {
         let registry = self.registry.clone();
         TcpSocket { stream, registry, token: WAKER, is_watched_writable: true }
+    }
+}
+
+impl SocketPoll {
+    /// As [`Sockets::wait`].
+    pub(crate) fn wait(&self, timeout: Duration) {
+        self.0.lock().wait(timeout);
+    }
+}
+
+impl PollState {
+    fn wait(&mut self, timeout: Duration) {
+        if timeout.is_zero() {
+            self.poll_sockets(timeout);
+            return;
+        }
+        let begun = Instant::now();
+        if begun - self.awake_since >= BUSY {
+            self.spin.reset();
+        }
+        let spins = self.spin.is_worthwhile();
+        let came = spins && self.spin(MOST.min(timeout)) || self.poll_sockets(timeout);
+        self.awake_since = Instant::now();
+        if came {
+            self.spin.waited(self.awake_since - begun);
+        } else {
+            self.spin.reset();
+        }
     }
 
     /// Polls the sockets for up to `timeout`. Returns whether there are events.
     fn poll_sockets(&mut self, timeout: Duration) -> bool {
         match self.poll.poll(&mut self.events, Some(timeout)) {
-            Ok(()) => self.poll_failure = None,
+            Ok(()) => self.failure = None,
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) => {
-                self.poll_failure = Some(Error::of_system("cannot poll the sockets", &error));
+                self.failure = Some(Error::of_system("cannot poll the sockets", &error));
                 std::thread::sleep(timeout.min(POLL_AGAIN));
             }
         }
@@ -130,26 +176,13 @@ impl TcpSockets {
 
 impl Sockets for TcpSockets {
     fn wait(&mut self, timeout: Duration) {
-        if timeout.is_zero() {
-            self.poll_sockets(timeout);
-            return;
-        }
-        let begun = Instant::now();
-        if begun - self.awake_since >= BUSY {
-            self.spin.reset();
-        }
-        let spins = self.spin.is_worthwhile();
-        let came = spins && self.spin(MOST.min(timeout)) || self.poll_sockets(timeout);
-        self.awake_since = Instant::now();
-        if came {
-            self.spin.waited(self.awake_since - begun);
-        } else {
-            self.spin.reset();
-        }
+        self.poll.wait(timeout);
     }
 
     fn take_ready(&mut self, ready: &mut Vec<SocketEvent>) {
-        for event in self.events.iter().filter(|event| event.token() != WAKER) {
+        let poll = self.poll.0.lock();
+        self.poll_failure.clone_from(&poll.failure);
+        for event in poll.events.iter().filter(|event| event.token() != WAKER) {
             ready.push(match event.token().0.checked_sub(FIRST_SLOT) {
                 None => SocketEvent::Listener,
                 Some(slot) => SocketEvent::Socket {

@@ -21,6 +21,7 @@ mod damaged_snapshots;
 mod deadlines;
 mod directories;
 mod groups;
+mod hand_offs;
 mod histories;
 mod keys;
 mod large_entries;

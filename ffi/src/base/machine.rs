@@ -154,7 +154,7 @@ pub struct libraft_state_machine {
     /// One of LIBRAFT_MACHINE_...
     pub kind: i32,
     /// 1 if `apply` takes only microseconds and never blocks. An event loop of the node then calls
-    /// it directly, which saves two thread switches. Otherwise 0.
+    /// it directly, which saves a thread switch. Otherwise 0.
     pub quick: i32,
     /// If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
     /// and `release_snapshot`. Do not free the queue before the group is stopped. The thread that

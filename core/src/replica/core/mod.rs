@@ -291,6 +291,11 @@ impl<C> Replica<C> {
         self.phase.consensus().is_some_and(Consensus::withholds_commit)
     }
 
+    /// Whether a call is pending.
+    pub(crate) fn has_calls(&self) -> bool {
+        !self.calls.is_idle()
+    }
+
     /// The bytes of the proposals that are yet to be appended to a log.
     pub(crate) fn queued_bytes(&self) -> u64 {
         self.calls.queued_bytes()

@@ -6,9 +6,10 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
 use super::group_handle::GroupHandle;
+use super::inbox::Inbox;
 use super::query::PendingQuery;
 use crate::diagnostics::counters::GroupMetrics;
-use crate::os::lock::{Condvar, Mutex};
+use crate::os::lock::{Condvar, Mutex, MutexGuard};
 use crate::types::error::Result;
 use crate::types::event::GroupEvent;
 use crate::types::message::Completion;
@@ -195,7 +196,8 @@ impl Invocation {
 }
 
 /// The queue of the completion thread. The limits on pending calls bound it, because a call is
-/// pending until its completion is called.
+/// pending until its completion is called. One thread at a time calls them, in their order: the
+/// completion thread, or an apply thread that finds it idle.
 #[derive(Default)]
 pub(crate) struct Completions {
     state: Mutex<CompletionQueue>,
@@ -205,7 +207,10 @@ pub(crate) struct Completions {
 #[derive(Default)]
 struct CompletionQueue {
     waiting: VecDeque<Invocation>,
+    /// The completion thread sleeps, and has not been woken.
     sleeping: bool,
+    /// An apply thread has taken its place.
+    is_lent: bool,
     stopped: bool,
 }
 
@@ -217,10 +222,7 @@ impl Completions {
         }
         let mut state = self.state.lock();
         state.waiting.extend(deliveries.drain(..));
-        if state.sleeping {
-            state.sleeping = false;
-            self.arrived.notify_one();
-        }
+        self.wake(state);
     }
 
     /// Runs `body` on the completion thread, or on this one if that is about to exit.
@@ -237,26 +239,39 @@ impl Completions {
             return Err(body);
         }
         state.waiting.push_back(Invocation::Run(body));
-        if std::mem::take(&mut state.sleeping) {
-            self.arrived.notify_one();
-        }
+        self.wake(state);
         Ok(())
     }
 
-    /// Lets the thread exit once the queue is empty.
+    /// Lets the thread exit once the queue is empty. The apply threads have exited.
     pub(crate) fn stop(&self) {
         self.state.lock().stopped = true;
         self.arrived.notify_one();
     }
 
-    /// The body of the completion thread.
-    pub(crate) fn run(&self) {
+    /// The body of the completion thread. A client has no inbox.
+    pub(crate) fn run(&self, inbox: Option<&Inbox>) {
         let mut batch = VecDeque::new();
         while self.take(&mut batch) {
-            for delivered in batch.drain(..) {
-                delivered.call();
-            }
+            call_all(&mut batch, inbox);
         }
+    }
+
+    /// Like [`Inbox::assist`], and then calls the completions that follow from it on this thread,
+    /// unless another thread is calling some.
+    pub(crate) fn assist(&self, inbox: &Inbox) {
+        let mut state = self.state.lock();
+        if !state.sleeping || state.is_lent {
+            drop(state);
+            return inbox.assist();
+        }
+        state.is_lent = true;
+        drop(state);
+        inbox.assist();
+        call_all(&mut self.try_take(), Some(inbox));
+        let mut state = self.state.lock();
+        state.is_lent = false;
+        self.wake(state);
     }
 
     /// Takes the queued deliveries, without blocking.
@@ -264,9 +279,17 @@ impl Completions {
         std::mem::take(&mut self.state.lock().waiting)
     }
 
+    fn wake(&self, mut state: MutexGuard<'_, CompletionQueue>) {
+        if state.sleeping && !state.is_lent && !state.waiting.is_empty() {
+            state.sleeping = false;
+            drop(state);
+            self.arrived.notify_one();
+        }
+    }
+
     fn take(&self, batch: &mut VecDeque<Invocation>) -> bool {
         let mut state = self.state.lock();
-        while state.waiting.is_empty() {
+        while state.waiting.is_empty() || state.is_lent {
             if state.stopped {
                 return false;
             }
@@ -276,5 +299,18 @@ impl Completions {
         state.sleeping = false;
         std::mem::swap(&mut state.waiting, batch);
         true
+    }
+}
+
+fn call_all(batch: &mut VecDeque<Invocation>, inbox: Option<&Inbox>) {
+    let is_empty = batch.is_empty();
+    let mut call = || {
+        for invocation in batch.drain(..) {
+            invocation.call();
+        }
+    };
+    match inbox {
+        Some(inbox) if !is_empty => inbox.gather(call),
+        _ => call(),
     }
 }

@@ -1,7 +1,8 @@
 //! The inbox of the event loop: proposals and commands from other threads.
 
+use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::{Bytes, BytesMut};
 use raft::eraftpb::Entry;
@@ -311,7 +312,18 @@ pub(crate) struct Inbox {
     filled: AtomicBool,
     /// The loop sleeps, or is about to, and must be woken.
     sleeping: AtomicBool,
+    /// That sleep ends by itself within a millisecond.
+    is_due_soon: AtomicBool,
     waker: Box<dyn Wake>,
+    assistance: OnceLock<Assistance>,
+}
+
+/// Does the loop's work on the calling thread. Returns false if another thread runs the loop.
+type Assistance = Box<dyn Fn() -> bool + Send + Sync>;
+
+thread_local! {
+    /// The address of the inbox for which this thread is in [`Inbox::gather`].
+    static GATHERING: Cell<usize> = const { Cell::new(0) };
 }
 
 impl Inbox {
@@ -320,7 +332,9 @@ impl Inbox {
             waiting: Mutex::default(),
             filled: AtomicBool::new(false),
             sleeping: AtomicBool::new(false),
+            is_due_soon: AtomicBool::new(false),
             waker,
+            assistance: OnceLock::new(),
         }
     }
 
@@ -365,22 +379,54 @@ impl Inbox {
         &self,
         command: LoopCommand,
     ) -> std::result::Result<(), Box<LoopCommand>> {
+        self.leave(command)?;
+        self.wake();
+        Ok(())
+    }
+
+    /// Like `command`, but [`Inbox::wake`] or [`Inbox::assist`] must follow.
+    pub(crate) fn leave(&self, command: LoopCommand) -> std::result::Result<(), Box<LoopCommand>> {
         let mut waiting = self.waiting.lock();
         if waiting.closed {
             return Err(Box::new(command));
         }
         waiting.commands.push(command);
         self.filled.store(true, Ordering::Release);
-        drop(waiting);
-        self.wake();
         Ok(())
     }
 
     /// Wakes the loop if it sleeps.
-    fn wake(&self) {
-        if self.sleeping.swap(false, Ordering::SeqCst) {
+    pub(crate) fn wake(&self) {
+        let may_wait = self.is_due_soon.load(Ordering::SeqCst) && GATHERING.get() == self.address();
+        if !may_wait && self.awake() {
             self.wake_always();
         }
+    }
+
+    /// Runs completions, and then passes on the calls that they have made, together: the first of
+    /// them would otherwise get a barrier of its own. One that blocks delays them by a millisecond.
+    pub(crate) fn gather(&self, completions: impl FnOnce()) {
+        GATHERING.set(self.address());
+        completions();
+        GATHERING.set(0);
+        self.assist();
+    }
+
+    /// Has the loop take what has arrived: on this thread, if no other runs it. Call it on a thread
+    /// of the node that is in no callback, and holds no lock.
+    pub(crate) fn assist(&self) {
+        if self.has_pending() && !self.assistance.get().is_some_and(|assist| assist()) {
+            self.wake();
+        }
+    }
+
+    /// Only the first call has an effect.
+    pub(crate) fn set_assistance(&self, assist: impl Fn() -> bool + Send + Sync + 'static) {
+        let _ = self.assistance.set(Box::new(assist));
+    }
+
+    fn address(&self) -> usize {
+        std::ptr::from_ref(self).addr()
     }
 
     /// Wakes the loop, or makes its next sleep return immediately.
@@ -446,8 +492,14 @@ impl Inbox {
         false
     }
 
-    pub(crate) fn awake(&self) {
-        self.sleeping.store(false, Ordering::SeqCst);
+    /// Call it before each sleep.
+    pub(crate) fn set_due_soon(&self, is_due_soon: bool) {
+        self.is_due_soon.store(is_due_soon, Ordering::SeqCst);
+    }
+
+    /// Nothing wakes the loop until the next `may_sleep`. Returns whether something would have.
+    pub(crate) fn awake(&self) -> bool {
+        self.sleeping.swap(false, Ordering::SeqCst)
     }
 
     /// Accepts nothing from now on.

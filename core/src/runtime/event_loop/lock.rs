@@ -1,34 +1,41 @@
-//! The event loop's lock, which decides which thread runs the loop.
+//! The event loop's locks, which decide which thread runs the loop.
 //!
-//! The worker thread holds the lock and runs the loop. For a barrier it releases the lock, writes
-//! and syncs, and takes the lock again. With a fast disk no other thread wakes up. If a barrier
-//! takes long, the standby thread takes the lock and runs the loop meanwhile, so heartbeats and
-//! elections never wait for a disk. During a large barrier it does so at once, so that the network
-//! and the disk work at the same time.
+//! The *driver* sleeps in the poll, and runs the turns. That is the worker thread, except while it
+//! writes and syncs a barrier. With a fast disk no other thread wakes up. If a barrier takes long,
+//! the standby thread drives meanwhile, so heartbeats and elections never wait for a disk. During a
+//! large barrier it does so at once, so that the network and the disk work at the same time.
+//!
+//! The state is locked only for a turn. In between, a thread that has left something in the inbox
+//! may *assist*: it passes that to the replicas itself, instead of waking the driver.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, MutexGuard, OnceLock};
 use std::thread::Thread;
 use std::time::{Duration, Instant};
 
+use super::shutdown::CountdownLatch;
 use super::{EventLoop, TurnOutcome};
+use crate::os::lock::Mutex;
 use crate::runtime::calls::inbox::Inbox;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::supervisor::{catch_panic, HANGS_AFTER};
+use crate::transport::SocketPoll;
 use crate::types::error::{Code, Error, Result};
 
 /// A barrier of this size takes so long that waking the standby thread costs little in comparison.
 const LARGE_BARRIER_BYTES: u64 = 256 << 10;
 
 pub(in crate::runtime) struct LoopLock {
-    /// The standard mutex, because a panic must poison it: after one the state may be inconsistent.
-    event_loop: Mutex<EventLoop>,
+    /// `None` once the loop has ended. After a panic, the state may be inconsistent.
+    event_loop: Mutex<Option<EventLoop>>,
+    /// Taken before the state.
+    driver: Mutex<Arc<SocketPoll>>,
     inbox: Arc<Inbox>,
     /// Incremented when a barrier begins and when it ends, so it is odd while one runs.
     barriers: AtomicU64,
     /// The value of `barriers` during the last large barrier.
     large_barrier: AtomicU64,
-    /// The worker has finished its barrier and waits for the lock.
+    /// The worker has finished its barrier and waits to drive again.
     wanted: AtomicBool,
     standby: OnceLock<Thread>,
     standby_parked: AtomicBool,
@@ -41,12 +48,13 @@ pub(in crate::runtime) struct LoopLock {
 impl LoopLock {
     pub(in crate::runtime) fn new(
         event_loop: EventLoop,
-        inbox: Arc<Inbox>,
+        poll: Arc<SocketPoll>,
         standby_after: Duration,
-    ) -> LoopLock {
-        LoopLock {
-            event_loop: Mutex::new(event_loop),
-            inbox,
+    ) -> Arc<LoopLock> {
+        let loop_lock = Arc::new(LoopLock {
+            inbox: event_loop.node().inbox().clone(),
+            event_loop: Mutex::new(Some(event_loop)),
+            driver: Mutex::new(poll),
             barriers: AtomicU64::new(0),
             large_barrier: AtomicU64::new(0),
             wanted: AtomicBool::new(false),
@@ -54,34 +62,68 @@ impl LoopLock {
             standby_parked: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
             standby_after,
-        }
+        });
+        let weak = Arc::downgrade(&loop_lock);
+        loop_lock.inbox.set_assistance(move || weak.upgrade().is_some_and(|it| it.assist()));
+        loop_lock
     }
 
-    /// The body of the worker thread: runs the loop until the node closes. Then `into_loop` returns
+    /// The body of the worker thread: runs the loop until the node closes. Then `take_loop` returns
     /// the state.
     ///
-    /// **Errors**: `Panicked` if a barrier panicked, or the standby thread while it ran the loop.
-    /// The state must not be used then.
+    /// **Errors**: `Panicked` if a barrier panicked, or another thread while it ran the loop. The
+    /// state must not be used then.
     pub(in crate::runtime) fn work(&self) -> Result<()> {
-        let mut event_loop = self.lock();
+        let mut poll = self.driver.lock();
         loop {
-            match event_loop.turn() {
+            match self.sleep_and_turn(&poll)? {
                 TurnOutcome::Again => {}
                 TurnOutcome::Barrier(barrier) => {
                     let number = self.barriers.fetch_add(1, Ordering::SeqCst) + 1;
-                    drop(event_loop);
+                    drop(poll);
                     self.alert_standby(number, barrier.bytes());
                     // The standby thread runs the loop until the barrier ends, even by a panic.
                     let finished = catch_panic("a write of the log", || Ok(barrier.run()));
-                    event_loop = self.lock_after_barrier();
-                    if self.event_loop.is_poisoned() {
-                        return Err(Error::unknown(Code::Panicked, "the event loop panicked"));
-                    }
-                    event_loop.barrier_done(finished?);
+                    poll = self.drive_after_barrier();
+                    let finished = finished?;
+                    self.with_loop(|event_loop| event_loop.barrier_done(finished))?;
                 }
                 TurnOutcome::Closing => return Ok(()),
             }
         }
+    }
+
+    fn sleep_and_turn(&self, poll: &SocketPoll) -> Result<TurnOutcome> {
+        let (timeout, due) =
+            self.with_loop(|it| (it.prepare_to_sleep(), it.wakeups().take_all()))?;
+        due.wake();
+        poll.wait(timeout);
+        let (outcome, due) = self.with_loop(|event_loop| {
+            let outcome = event_loop.turn();
+            let is_barrier = matches!(outcome, TurnOutcome::Barrier(_));
+            (outcome, is_barrier.then(|| event_loop.wakeups().take_before_barrier()))
+        })?;
+        if let Some(due) = due {
+            due.wake();
+        }
+        Ok(outcome)
+    }
+
+    /// See [`Inbox::assist`]. The driver notices a panic, and closes the node.
+    fn assist(&self) -> bool {
+        let assisted = catch_panic("the event loop", || {
+            let Some(mut state) = self.event_loop.try_lock() else { return Ok(false) };
+            let event_loop = self.usable(&mut state)?;
+            event_loop.assist();
+            let due = event_loop.wakeups().take_all();
+            drop(state);
+            due.wake();
+            Ok(true)
+        });
+        assisted.unwrap_or_else(|_| {
+            self.inbox.wake_always();
+            true
+        })
     }
 
     /// The body of the standby thread.
@@ -92,7 +134,9 @@ impl LoopLock {
             let seen = self.barriers.load(Ordering::SeqCst);
             let is_large = seen == self.large_barrier.load(Ordering::SeqCst);
             if is_running(seen) && (seen == seen_last || is_large) {
-                self.run_during_barrier(seen, node);
+                if self.run_during_barrier(seen, node).is_err() {
+                    return;
+                }
                 seen_last = u64::MAX;
                 continue;
             }
@@ -113,8 +157,9 @@ impl LoopLock {
         }
     }
 
-    pub(in crate::runtime) fn into_loop(self) -> EventLoop {
-        self.event_loop.into_inner().unwrap_or_else(PoisonError::into_inner)
+    /// No thread runs the loop after this.
+    pub(in crate::runtime) fn take_loop(&self) -> Option<EventLoop> {
+        self.event_loop.lock().take()
     }
 
     /// Sleeps without a timeout while the node writes nothing.
@@ -127,30 +172,31 @@ impl LoopLock {
     }
 
     /// Runs the loop while the worker is in the barrier `seen`.
-    fn run_during_barrier(&self, seen: u64, node: &NodeHandle) {
-        let mut event_loop = self.lock();
+    fn run_during_barrier(&self, seen: u64, node: &NodeHandle) -> Result<()> {
+        let poll = self.driver.lock();
         while self.barriers.load(Ordering::SeqCst) == seen && !self.wanted.load(Ordering::SeqCst) {
-            if let TurnOutcome::Closing = event_loop.turn() {
-                return self.close_without_disk(seen, event_loop, node);
+            if let TurnOutcome::Closing = self.sleep_and_turn(&poll)? {
+                let machines = self.with_loop(EventLoop::end_groups)?;
+                drop(poll);
+                return self.close_without_disk(seen, &machines, node);
             }
         }
+        Ok(())
     }
 
     /// Closes the node while the worker is in a barrier. Everything but the log and the directory
-    /// is shut down now. If the disk does not respond in time, `close` returns an error that says
+    /// has been shut down. If the disk does not respond in time, `close` returns an error that says
     /// so, and the worker finishes the rest once it does.
     fn close_without_disk(
         &self,
         seen: u64,
-        mut event_loop: MutexGuard<'_, EventLoop>,
+        machines: &CountdownLatch,
         node: &NodeHandle,
-    ) {
-        let machines = event_loop.end_groups();
-        drop(event_loop);
+    ) -> Result<()> {
         let begun = Instant::now();
         while self.barriers.load(Ordering::SeqCst) == seen {
             if begun.elapsed() >= HANGS_AFTER && machines.is_open() {
-                let description = self.lock().describe_disk();
+                let description = self.with_loop(|event_loop| event_loop.describe_disk())?;
                 let message = format!(
                     "{description}: the node is closed, but its directory stays in use until the disk answers or this \
                      process ends"
@@ -164,6 +210,7 @@ impl LoopLock {
         while !self.stopped.load(Ordering::Acquire) {
             std::thread::park();
         }
+        Ok(())
     }
 
     /// Wakes the standby thread if it has to time the barrier `number`, or to run the loop at once.
@@ -179,22 +226,28 @@ impl LoopLock {
         }
     }
 
-    /// Takes the lock again after a barrier.
-    fn lock_after_barrier(&self) -> MutexGuard<'_, EventLoop> {
+    fn drive_after_barrier(&self) -> MutexGuard<'_, Arc<SocketPoll>> {
         self.barriers.fetch_add(1, Ordering::SeqCst);
-        if let Ok(event_loop) = self.event_loop.try_lock() {
-            return event_loop;
+        if let Some(poll) = self.driver.try_lock() {
+            return poll;
         }
-        // The standby thread holds it, and may be sleeping in its poll.
+        // The standby thread drives, and may be sleeping in the poll.
         self.wanted.store(true, Ordering::SeqCst);
         self.inbox.wake_always();
-        let event_loop = self.lock();
+        let poll = self.driver.lock();
         self.wanted.store(false, Ordering::SeqCst);
-        event_loop
+        poll
     }
 
-    fn lock(&self) -> MutexGuard<'_, EventLoop> {
-        self.event_loop.lock().unwrap_or_else(PoisonError::into_inner)
+    fn with_loop<T>(&self, step: impl FnOnce(&mut EventLoop) -> T) -> Result<T> {
+        self.usable(&mut self.event_loop.lock()).map(step)
+    }
+
+    fn usable<'a>(&self, state: &'a mut Option<EventLoop>) -> Result<&'a mut EventLoop> {
+        match state {
+            Some(event_loop) if !self.event_loop.has_seen_panic() => Ok(event_loop),
+            _ => Err(Error::unknown(Code::Panicked, "the event loop panicked")),
+        }
     }
 }
 

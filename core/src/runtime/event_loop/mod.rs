@@ -26,6 +26,7 @@ mod snapshots;
 mod space;
 pub(super) mod stepped;
 mod stopped;
+mod wakeups;
 
 #[cfg(test)]
 mod tests;

@@ -194,17 +194,36 @@ impl SteppedNode {
     pub fn turn(&mut self) -> TurnOutcome {
         self.timers.fire();
         self.event_loop.node().control().poller().turn([]);
-        self.event_loop.turn()
+        let timeout = self.event_loop.prepare_to_sleep();
+        self.event_loop.poll_sockets(timeout);
+        let outcome = self.event_loop.turn();
+        if let TurnOutcome::Barrier(_) = outcome {
+            self.event_loop.wakeups().take_before_barrier().wake();
+        } else {
+            self.event_loop.wakeups().take_all().wake();
+        }
+        outcome
+    }
+
+    /// Takes what the inbox has, as an apply thread or the completion thread does between turns.
+    pub fn assist(&mut self) {
+        self.event_loop.assist();
+        self.event_loop.wakeups().take_all().wake();
     }
 
     pub fn barrier_done(&mut self, finished: FinishedBarrier) {
         self.event_loop.barrier_done(finished);
+        self.event_loop.wakeups().take_all().wake();
     }
 
     /// The next work of a state machine thread: draining one state machine's queue.
     pub fn next_machine_work(&self) -> Option<ThreadWork> {
         let job = self.event_loop.node().machine_threads().try_next()?;
-        Some(Box::new(move || job.run()))
+        Some(Box::new(move || {
+            if let Some(inbox) = job.run() {
+                inbox.wake();
+            }
+        }))
     }
 
     /// The next work of the completion thread: invoking completions and listeners.

@@ -192,6 +192,8 @@ struct QueueState {
     /// That thread is the event loop, which takes the answer directly instead of through the inbox.
     inline: bool,
     inline_answer: Option<MachineAnswer>,
+    /// That thread is in `apply`, and afterwards sees to it that the event loop takes the answer.
+    is_applying: bool,
     /// Answers in the inbox. The event loop must take them before a later answer that came inline.
     answers_in_inbox: usize,
     /// A required request failed. The state machine gets no more requests, because its state would
@@ -287,8 +289,8 @@ impl MachineQueue {
 
     /// Applies entries on the calling thread, the event loop's, if the state machine is quick and
     /// idle. Returns the answer if it was synchronous. Otherwise the answer comes through the
-    /// inbox.
-    pub(in crate::runtime) fn apply_inline(
+    /// inbox, and [`MachineQueue::start`] must follow.
+    pub(in crate::runtime) fn apply_or_queue(
         self: &Arc<MachineQueue>,
         entries: Vec<AppliedEntry>,
     ) -> Option<MachineAnswer> {
@@ -297,9 +299,11 @@ impl MachineQueue {
             && !state.busy
             && state.waiting.is_empty()
             && !state.has_serial_query();
-        if !self.quick || !idle || state.closed || state.failed {
-            drop(state);
-            self.push(QueuedWork::Apply(entries));
+        if state.closed || state.failed {
+            return None;
+        }
+        if !self.quick || !idle {
+            state.waiting.push_back(QueuedWork::Apply(entries));
             return None;
         }
         state.has_thread = true;
@@ -313,6 +317,11 @@ impl MachineQueue {
         let answer = state.inline_answer.take();
         self.schedule_thread(state);
         answer
+    }
+
+    /// Wakes a thread for the work that waits, unless the queue has one.
+    pub(in crate::runtime) fn start(self: &Arc<MachineQueue>) {
+        self.schedule_thread(self.state.lock());
     }
 
     /// Wraps a prepared snapshot so that it may be dropped on any thread.
@@ -359,24 +368,26 @@ impl MachineQueue {
     }
 
     /// Processes queued work, on a pool thread, until the state machine is busy or the queue is
-    /// empty.
-    pub(in crate::runtime) fn work(self: &Arc<MachineQueue>) {
+    /// empty. Returns the inbox if the event loop has yet to learn of the last answer in it.
+    #[must_use]
+    pub(super) fn work(self: &Arc<MachineQueue>) -> Option<Arc<Inbox>> {
         loop {
             let mut state = self.state.lock();
-            if state.closed {
-                state.has_thread = false;
-                if state.concurrent.calls == 0 {
-                    self.drop_machine(state);
-                }
-                return;
-            }
-            let next = if state.busy { None } else { state.next_work() };
+            let has_answered = std::mem::take(&mut state.is_applying) && state.answers_in_inbox > 0;
+            let next = if state.busy || state.closed { None } else { state.next_work() };
             let Some(work) = next else {
                 state.has_thread = false;
-                return;
+                if state.closed && state.concurrent.calls == 0 {
+                    self.drop_machine(state);
+                }
+                return has_answered.then(|| self.inbox.clone());
             };
             state.busy = true;
+            state.is_applying = matches!(work, QueuedWork::Apply(_));
             drop(state);
+            if has_answered {
+                self.inbox.wake();
+            }
             self.perform_guarded(work);
         }
     }
@@ -630,7 +641,10 @@ impl MachineQueue {
             // node's inbox refuses the command, which is then no longer needed.
             Some(answer) => {
                 state.answers_in_inbox += 1;
-                let _ = self.inbox.command(LoopCommand::Answered { key: self.key, answer });
+                let _ = self.inbox.leave(LoopCommand::Answered { key: self.key, answer });
+                if !state.is_applying {
+                    self.inbox.wake();
+                }
             }
             None => (),
         }

@@ -16,6 +16,8 @@ use crate::deliberate::{is_on, Bug};
 use crate::machine::ThreadPool;
 use crate::os::lock::{Condvar, Mutex};
 use crate::os::process::SignalMask;
+use crate::runtime::calls::completions::Completions;
+use crate::runtime::calls::inbox::Inbox;
 use crate::runtime::system::spawn::spawn;
 use crate::types::error::Result;
 
@@ -35,11 +37,14 @@ pub(in crate::runtime) enum MachineJob {
 }
 
 impl MachineJob {
-    pub(in crate::runtime) fn run(self) {
+    /// Returns the inbox if the event loop has yet to learn of an answer in it.
+    #[must_use]
+    pub(in crate::runtime) fn run(self) -> Option<Arc<Inbox>> {
         match self {
-            MachineJob::Requests(queue) => queue.work(),
+            MachineJob::Requests(queue) => return queue.work(),
             MachineJob::ConcurrentQuery(queue) => queue.run_concurrent_query(),
         }
+        None
     }
 
     fn is_reserved(&self) -> bool {
@@ -47,7 +52,6 @@ impl MachineJob {
     }
 }
 
-#[derive(Default)]
 pub(in crate::runtime) struct MachineThreads {
     common: Arc<RunQueue>,
     /// The common pool does its work until it has a thread. In a simulator it never has.
@@ -58,10 +62,10 @@ pub(in crate::runtime) struct MachineThreads {
 }
 
 /// The jobs that need a thread. A group has only a few, so the number of groups bounds them.
-#[derive(Default)]
 struct RunQueue {
     state: Mutex<PoolState>,
     arrived: Condvar,
+    completions: Arc<Completions>,
 }
 
 #[derive(Default)]
@@ -78,6 +82,15 @@ struct PoolState {
 }
 
 impl MachineThreads {
+    pub(in crate::runtime) fn new(completions: &Arc<Completions>) -> MachineThreads {
+        let pool = || {
+            let completions = completions.clone();
+            Arc::new(RunQueue { state: Mutex::default(), arrived: Condvar::default(), completions })
+        };
+        let has_misplaced = AtomicBool::new(false);
+        MachineThreads { common: pool(), reserved: pool(), queries: pool(), has_misplaced }
+    }
+
     pub(super) fn schedule(&self, queue: Arc<MachineQueue>) {
         let job = MachineJob::Requests(queue);
         if !job.is_reserved() {
@@ -169,8 +182,23 @@ impl RunQueue {
     /// The body of a pool thread.
     fn run(&self) {
         while let Some(job) = self.next() {
-            job.run();
+            if let Some(inbox) = job.run() {
+                self.pass_on(&inbox);
+            }
             self.state.lock().idle += 1;
+        }
+    }
+
+    /// Does what follows from an answer, unless another job needs this thread. A completion may
+    /// block, so the last idle thread calls none.
+    fn pass_on(&self, inbox: &Inbox) {
+        let state = self.state.lock();
+        let spare_threads = state.idle.checked_sub(state.waiting.len());
+        drop(state);
+        match spare_threads {
+            None => inbox.wake(),
+            Some(0) => inbox.assist(),
+            Some(_) => self.completions.assist(inbox),
         }
     }
 

@@ -182,8 +182,8 @@ impl NodeHandle {
         let timers = Timers::of_node(system.clone(), completions.clone(), supervisor.clone());
         NodeHandle {
             threads: Threads {
+                machines: Arc::new(MachineThreads::new(&completions)),
                 completions,
-                machines: Arc::default(),
                 supervisor,
                 timers: Arc::new(timers),
                 control: Arc::default(),

@@ -319,9 +319,16 @@ impl World {
         match ended {
             Some(Purpose::Visit) => running.visiting -= 1,
             Some(Purpose::Delivery) => running.delivering = false,
-            _ => {}
+            _ => return self.pump(node),
         }
-        self.pump(node);
+        // The thread passes on what it has left in the inbox, unless another holds the loop's lock.
+        if running.stage != Stage::Turning || self.hub.core().random.once_in(2) {
+            return self.pump(node);
+        }
+        running.run.note_listed(running.stepped.transport());
+        running.stepped.assist();
+        running.run.judge_answers(running.stepped.transport());
+        self.after_turn(node);
     }
 
     fn begin_shutdown(&mut self, node: usize) {

@@ -4,7 +4,7 @@
 use super::EventLoop;
 use crate::directory::Mark;
 use crate::log::FinishedBarrier;
-use crate::replica::{Effects, MachineWork, SnapshotMeta};
+use crate::replica::{Effects, MachineWork, Replica, SnapshotMeta};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::MachineAnswer;
 use crate::runtime::calls::GroupKey;
@@ -64,12 +64,13 @@ impl EventLoop {
         let Some(hosted) = self.groups.get_mut(key) else { return };
         let snapshots = self.node.machine_snapshots();
         match work {
-            MachineWork::Apply { entries } if hosted.queue().quick => {
-                if let Some(answer) = hosted.queue().clone().apply_inline(entries) {
-                    self.machine_answered(key, answer);
+            MachineWork::Apply { entries } => match hosted.queue().apply_or_queue(entries) {
+                Some(answer) => self.machine_answered(key, answer),
+                None => {
+                    let is_awaited = hosted.replica().is_some_and(Replica::has_calls);
+                    self.wakeups.add(hosted.queue(), is_awaited);
                 }
-            }
-            MachineWork::Apply { entries } => hosted.queue().push(QueuedWork::Apply(entries)),
+            },
             MachineWork::TakeSnapshot { snapshot, index, term, membership, keys } => {
                 let snapshots = snapshots.clone();
                 let meta = SnapshotMeta { snapshot, index, term, membership };

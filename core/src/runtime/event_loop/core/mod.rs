@@ -16,6 +16,7 @@ use super::shutdown::Shutdown;
 use super::snapshot_audit::{report_lost, Audits};
 use super::space::SpaceAdmission;
 use super::stopped::StoppedGroups;
+use super::wakeups::Wakeups;
 use super::TurnOutcome;
 use crate::directory::Mark;
 use crate::log::{LogAdmission, RecoveredGroup};
@@ -36,6 +37,9 @@ use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 /// again.
 const ROUNDS_PER_TURN: usize = 4;
 
+/// A call that a completion has made may wait this long for the end of a sleep.
+const SHORT_SLEEP: Duration = Duration::from_millis(1);
+
 /// How many items a buffer keeps room for, when the node is idle.
 const BUFFERED_ITEMS: usize = 64;
 
@@ -53,6 +57,11 @@ pub struct EventLoop {
     shortages: Shortages,
     shutdown: Shutdown,
     input: InputBuffers,
+    wakeups: Wakeups,
+    /// When the last sleep was to end.
+    sleeps_until: Instant,
+    /// [`EventLoop::assist`] may have left work.
+    needs_turn: bool,
 }
 
 /// What the loop takes in at each turn. The buffers are reused.
@@ -95,24 +104,21 @@ impl EventLoop {
                 released: Vec::new(),
                 reads: UnclaimedReads::default(),
             },
+            wakeups: Wakeups::default(),
+            sleeps_until: node.system().now(),
+            needs_turn: false,
             node,
         };
         event_loop.publish_node();
         event_loop
     }
 
-    /// Runs one turn. Sleeps first if there is nothing to do.
+    /// Runs one turn, after a sleep for as long as [`EventLoop::prepare_to_sleep`] has allowed.
     pub(super) fn turn(&mut self) -> TurnOutcome {
-        self.wait();
+        self.node.inbox().awake();
+        self.needs_turn = false;
         self.receive();
-        for _ in 0..ROUNDS_PER_TURN {
-            self.take_calls();
-            self.open_due_groups();
-            self.execute_effects();
-            if !self.groups.deliveries().deliver_quick() {
-                break;
-            }
-        }
+        self.run_rounds();
         if self.may_close() {
             // A completion may have closed the node. Still send this turn's messages, so that the
             // other members do not wait for them.
@@ -124,9 +130,7 @@ impl EventLoop {
         let now = self.node.system().now();
         self.groups.announce_commits(Some(now));
         self.tick(now);
-        self.execute_effects();
-        self.groups.deliveries().deliver();
-        self.peers.flush();
+        self.send_and_deliver();
         self.check_for_defects();
         self.maintain_log();
         self.space.update_backpressure(&self.disk, &mut self.groups);
@@ -136,24 +140,75 @@ impl EventLoop {
         }
     }
 
-    /// Sleeps until a socket, another thread or the clock needs the loop.
-    fn wait(&mut self) {
-        let timeout = self.prepare_to_sleep();
-        self.peers.network_mut().wait(timeout);
-        self.node.inbox().awake();
+    /// Takes what the inbox has, between two turns and on any thread. The sleep ends if that leaves
+    /// work for a turn.
+    pub(super) fn assist(&mut self) {
+        let is_sleeping = self.node.inbox().awake();
+        let is_routine = self.run_rounds();
+        self.send_and_deliver();
+        self.needs_turn |= !is_sleeping
+            || !is_routine
+            || self.shutdown.has_begun()
+            || self.disk.log().wants_barrier();
+        let now = self.node.system().now();
+        let is_too_late = now + self.idle_time(now) < self.sleeps_until;
+        if is_sleeping && (is_too_late || !self.node.inbox().may_sleep()) {
+            self.node.inbox().wake_always();
+        }
+    }
+
+    /// Returns whether the inbox had only proposals and answers of state machines.
+    fn run_rounds(&mut self) -> bool {
+        let mut is_routine = true;
+        for _ in 0..ROUNDS_PER_TURN {
+            is_routine &= self.take_calls();
+            self.open_due_groups();
+            self.execute_effects();
+            if !self.groups.deliveries().deliver_quick() {
+                break;
+            }
+        }
+        is_routine
+    }
+
+    fn send_and_deliver(&mut self) {
+        self.execute_effects();
+        self.groups.deliveries().deliver();
+        self.peers.flush();
     }
 
     /// Returns how long the loop may sleep if nothing happens. From now on the inbox wakes it.
     pub(super) fn prepare_to_sleep(&mut self) -> Duration {
-        if self.groups.has_work() || !self.node.inbox().may_sleep() {
+        let now = self.node.system().now();
+        let timeout = self.idle_time(now);
+        self.sleeps_until = now + timeout;
+        self.node.inbox().set_due_soon(timeout <= SHORT_SLEEP);
+        if timeout.is_zero() || !self.node.inbox().may_sleep() {
             return Duration::ZERO;
         }
-        let now = self.node.system().now();
+        timeout
+    }
+
+    /// The time until the groups or the network need a turn.
+    fn idle_time(&self, now: Instant) -> Duration {
+        if self.needs_turn || self.groups.has_work() {
+            return Duration::ZERO;
+        }
         let ticks = self.groups.ticks();
         let network_wants_ms =
             self.peers.network().next_deadline_ms().saturating_sub(ticks.elapsed_ms(now));
         let groups_want = ticks.until_next(now).min(self.groups.until_next_announcement(now));
         groups_want.min(Duration::from_millis(network_wants_ms))
+    }
+
+    /// Whoever runs the loop takes them before each sleep and each barrier.
+    pub(super) fn wakeups(&mut self) -> &mut Wakeups {
+        &mut self.wakeups
+    }
+
+    /// For a node without threads.
+    pub(super) fn poll_sockets(&mut self, timeout: Duration) {
+        self.peers.network_mut().wait(timeout);
     }
 
     /// Runs the per-tick work, if a tick is due.
@@ -313,13 +368,15 @@ impl EventLoop {
 
 /// What comes from the program, and from other threads.
 impl EventLoop {
-    /// Passes the program's calls, and the commands of other threads, to the replicas.
-    fn take_calls(&mut self) {
+    /// Passes the program's calls, and the commands of other threads, to the replicas. Returns as
+    /// `run_rounds`.
+    fn take_calls(&mut self) -> bool {
         if !self.node.inbox().has_pending() {
-            return;
+            return true;
         }
         let mut taken = std::mem::take(&mut self.input.taken);
         self.node.inbox().take(&mut taken);
+        let is_routine = taken.commands.iter().all(|it| matches!(it, LoopCommand::Answered { .. }));
         // Commands come first, since one may start the group that a proposal is for. Stops come
         // after proposals, so that calls made before a stop complete before it. A program may close
         // its archive right after it stops a group, and the resulting archive error must not be
@@ -343,6 +400,7 @@ impl EventLoop {
             self.fetched_backup(key, fetched);
         }
         self.input.taken = taken;
+        is_routine
     }
 
     fn propose(&mut self, batch: ProposalBatch) {
