@@ -1,7 +1,6 @@
 //! The streams of snapshots. The library's readers and writers wait for the disk, which JavaScript
 //! must not do. So each stream has a thread, which executes its steps in order, and then answers.
 
-use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::{mpsc, Arc};
@@ -68,19 +67,15 @@ pub fn restore(host: &Arc<Host>, mut reader: SnapshotReader, reply: Reply<()>) {
         ("term", Value::Id(info.term.into())),
         ("bytes", Value::Number(info.bytes.into())),
     ]);
-    let mut unread = VecDeque::new();
     start(host, "restoreSnapshot", vec![info], reply, move |Step { bytes, folder }| {
-        for byte in bytes.iter().rev() {
-            unread.push_front(*byte);
-        }
-        let mut source = (&mut unread).chain(&mut reader);
+        reader.unread(&bytes);
         if let Some(path) = folder {
-            read_folder(&mut source, Path::new(&path))
+            read_folder(&mut reader, Path::new(&path))
                 .map_err(failed(&format!("create the folder {path} from")))?;
             return Ok(Value::Nothing);
         }
         let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        source.take(CHUNK_BYTES as u64).read_to_end(&mut chunk).map_err(failed("read"))?;
+        reader.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut chunk).map_err(failed("read"))?;
         Ok(Value::Bytes(chunk.into()))
     });
 }

@@ -98,7 +98,7 @@ impl NativeReader {
     /// Creates a folder with what `write_folder` wrote.
     fn read_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder: PathBuf = read(folder, "path")?;
-        py.detached(|| folder::read_folder(&mut *self.reader.lock(), &folder)).map_err(raised)
+        py.detached(|| folder::read_folder(&mut self.reader.lock(), &folder)).map_err(raised)
     }
 
     /// Whether the restore was cancelled.

@@ -126,8 +126,12 @@ impl BackupWriter {
                 return Ok(None);
             }
         }
-        let snapshot =
-            Manifest { point: self.point.clone(), stream_bytes: self.stream_bytes, blocks };
+        let snapshot = Manifest {
+            point: self.point.clone(),
+            stream_bytes: self.stream_bytes,
+            blocks,
+            files: None,
+        };
         let origin = self.origin.clone();
         let base = self.base.as_ref();
         let mut manifest = BackupManifest::new(self.path, origin, snapshot, self.added_bytes, base);

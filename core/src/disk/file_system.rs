@@ -104,6 +104,23 @@ impl Disk for FileSystem {
         file::id_at(&self.resolve(path)?).map(Some)
     }
 
+    /// Windows has no such method, since it cannot delete a name of a file that is in use.
+    #[cfg(unix)]
+    fn link(&self, path: &Path, target: &Path) -> io::Result<()> {
+        fs::hard_link(self.resolve(path)?, target)?;
+        // Some file systems in user space always report one name.
+        if self.link_count(path).is_ok_and(|count| count > 1) {
+            return Ok(());
+        }
+        fs::remove_file(target)?;
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    #[cfg(unix)]
+    fn link_count(&self, path: &Path) -> io::Result<u64> {
+        Ok(std::os::unix::fs::MetadataExt::nlink(&fs::symlink_metadata(self.resolve(path)?)?))
+    }
+
     fn available_bytes(&self) -> io::Result<u64> {
         file::available_bytes(&self.root)
     }
@@ -206,9 +223,9 @@ impl File for SystemFile {
         file::write_all_at(&self.0, buffer, offset)
     }
 
-    fn write_steadily(&self, buffer: &[u8]) -> io::Result<()> {
+    fn write_steadily_at(&self, buffer: &[u8], start: u64) -> io::Result<()> {
         for (number, part) in buffer.chunks(STEADY_BYTES).enumerate() {
-            let offset = (number * STEADY_BYTES) as u64;
+            let offset = start + (number * STEADY_BYTES) as u64;
             self.write_at(part, offset)?;
             file::write_back(&self.0, offset, STEADY_BYTES, false)?;
             if let Some(before) = offset.checked_sub((STEADY_PARTS * STEADY_BYTES) as u64) {

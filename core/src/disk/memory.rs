@@ -348,6 +348,12 @@ impl Disk for MemoryDisk {
         let names = state.names.clone();
         let mut durable = DiskState { names: state.durable_names.clone(), ..DiskState::default() };
         durable.take_names(path, &names, &mut |_| true);
+        // What was in a deleted folder goes with it.
+        for (folder, entry) in &state.durable_names {
+            if *entry == MemoryEntry::Folder && !durable.names.contains_key(folder) {
+                durable.names.retain(|name, _| !name.starts_with(folder));
+            }
+        }
         state.durable_names = durable.names;
         state.forget_unnamed();
         Ok(())
@@ -363,6 +369,25 @@ impl Disk for MemoryDisk {
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
         Ok(path.as_os_str().is_empty() || self.lock().names.contains_key(path))
+    }
+
+    /// `target` is a path on this disk.
+    fn link(&self, path: &Path, target: &Path) -> io::Result<()> {
+        let mut state = self.lock();
+        let number = state.file(path)?;
+        state.require_folder(target.parent().unwrap_or(Path::new("")))?;
+        if state.names.contains_key(target) {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
+        state.change()?;
+        state.names.insert(target.to_owned(), MemoryEntry::File(number));
+        Ok(())
+    }
+
+    fn link_count(&self, path: &Path) -> io::Result<u64> {
+        let state = self.lock();
+        let file = MemoryEntry::File(state.file(path)?);
+        Ok(state.names.values().filter(|entry| **entry == file).count() as u64)
     }
 
     fn available_bytes(&self) -> io::Result<u64> {

@@ -80,6 +80,15 @@ pub trait Disk: Send + Sync + 'static {
     fn inode(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {
         self.open(path, OpenMode::Read)?.inode()
     }
+    /// Gives a file a second name (a hard link). `target` is a path of the program, and may lie
+    /// outside the root. Succeeds only if [`Disk::link_count`] shows that name from now on.
+    fn link(&self, _path: &Path, _target: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// How many names a file has. A disk without `link` reports 1.
+    fn link_count(&self, path: &Path) -> io::Result<u64> {
+        self.open(path, OpenMode::Read).map(|_| 1)
+    }
     /// The bytes that an unprivileged process may still allocate here.
     fn available_bytes(&self) -> io::Result<u64>;
     /// The full path, for messages.
@@ -96,7 +105,11 @@ pub trait File: Send + Sync {
     /// Writes all of `buffer` at offset 0, starting write-back in small parts as it goes. Other
     /// writers can use the disk meanwhile, and `sync` has little left to do.
     fn write_steadily(&self, buffer: &[u8]) -> io::Result<()> {
-        self.write_at(buffer, 0)
+        self.write_steadily_at(buffer, 0)
+    }
+    /// Like `write_steadily`, at any offset.
+    fn write_steadily_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
+        self.write_at(buffer, offset)
     }
     /// Makes all content written so far durable (`fdatasync`). After an error, it is unknown how
     /// much of it is durable.

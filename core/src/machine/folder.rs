@@ -5,9 +5,10 @@
 //! have other data before and after them.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 use std::path::{Path, PathBuf};
 
+use super::SnapshotReader;
 use crate::diagnostics::printable::printable;
 use crate::disk::sync_folder;
 use crate::os::file::{private_folders, private_options, RESERVED_CHARACTERS};
@@ -104,12 +105,13 @@ fn write_content(
 /// must be empty, or not exist yet. After an error, delete what is in it and start again. Only the
 /// user may read what is created.
 ///
-/// A restore can be interrupted. So an on-disk state machine reads into a temporary folder, and
-/// then renames it.
+/// The files of an on-disk state are hard-linked where possible, and copied otherwise. Either way
+/// they belong to the state machine. A restore can be interrupted, so read into a temporary folder,
+/// rename it, and delete a leftover one in `open`. See `docs/concepts/snapshots.md`.
 ///
 /// **Errors**: those of the disk and of `reader`; `InvalidData` if these are not the bytes of a
 /// folder, or if a name would escape it.
-pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Result<()> {
+pub fn read_folder(reader: &mut SnapshotReader, folder: &Path) -> io::Result<()> {
     let created = missing_folders(folder);
     at(folder, "create", private_folders().recursive(true).create(folder))?;
     if at(folder, "list", fs::read_dir(folder))?.next().is_some() {
@@ -157,7 +159,7 @@ fn missing_folders(folder: &Path) -> Vec<&Path> {
 }
 
 /// Reads a name, and refuses one that would escape the folder.
-fn read_name(reader: &mut (impl Read + ?Sized)) -> io::Result<PathBuf> {
+fn read_name(reader: &mut SnapshotReader) -> io::Result<PathBuf> {
     let mut length = [0; 2];
     reader.read_exact(&mut length)?;
     let length = usize::from(u16::from_le_bytes(length));
@@ -177,14 +179,14 @@ fn read_name(reader: &mut (impl Read + ?Sized)) -> io::Result<PathBuf> {
     Ok(name.split('/').collect())
 }
 
-fn read_content(
-    reader: &mut (impl Read + ?Sized),
-    path: &Path,
-    buffer: &mut [u8],
-) -> io::Result<()> {
+fn read_content(reader: &mut SnapshotReader, path: &Path, buffer: &mut [u8]) -> io::Result<()> {
     let mut length = [0; 8];
     reader.read_exact(&mut length)?;
     let mut left = u64::from_le_bytes(length);
+    if reader.link(left, path) {
+        // Its content is durable already.
+        return Ok(());
+    }
     let mut file = at(path, "create", private_options().write(true).create_new(true).open(path))?;
     while left > 0 {
         let wanted = buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX));
@@ -193,6 +195,96 @@ fn read_content(
         left -= wanted as u64;
     }
     at(path, "sync", file.sync_all())
+}
+
+/// Finds the contents of files in a stream that passes by in pieces. Other data may look like a
+/// folder, so what it finds proves nothing.
+#[derive(Clone, Default)]
+pub(crate) struct FolderScanner {
+    /// How many folders have begun.
+    folder_count: u64,
+    is_in_folder: bool,
+    /// In a folder, what has passed of the next item's head. Outside, the last bytes.
+    head: Vec<u8>,
+    file: Option<ScannedFile>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct ScannedFile {
+    /// A hash of the folder's number and the file's name, which is the same in the next snapshot.
+    pub key: u64,
+    pub bytes: u64,
+    /// How much of it has passed.
+    pub offset: u64,
+}
+
+impl FolderScanner {
+    /// The file to whose content the next byte belongs.
+    pub fn file(&self) -> Option<ScannedFile> {
+        self.file
+    }
+
+    /// Passes `bytes` up to where the content of a file begins or ends, and returns their number.
+    pub fn advance(&mut self, bytes: &[u8]) -> usize {
+        if let Some(file) = &mut self.file {
+            let count = (file.bytes - file.offset).min(bytes.len() as u64);
+            file.offset += count;
+            self.file.take_if(|file| file.offset == file.bytes);
+            return count as usize;
+        }
+        let mut rest = bytes;
+        while !rest.is_empty() && self.file.is_none() {
+            let count =
+                if self.is_in_folder { self.pass_head(rest) } else { self.pass_other(rest) };
+            rest = &rest[count..];
+        }
+        bytes.len() - rest.len()
+    }
+
+    fn pass_other(&mut self, bytes: &[u8]) -> usize {
+        let count = { bytes }.skip_until(MAGIC[MAGIC.len() - 1]).unwrap_or(bytes.len());
+        self.head.extend_from_slice(&bytes[count.saturating_sub(MAGIC.len())..count]);
+        self.head.drain(..self.head.len().saturating_sub(MAGIC.len()));
+        if self.head == MAGIC {
+            self.head.clear();
+            self.is_in_folder = true;
+            self.folder_count += 1;
+        }
+        count
+    }
+
+    fn pass_head(&mut self, bytes: &[u8]) -> usize {
+        let count = (head_bytes(&self.head) - self.head.len()).min(bytes.len());
+        self.head.extend_from_slice(&bytes[..count]);
+        if self.head.len() < head_bytes(&self.head) {
+            return count;
+        }
+        match (self.head[0], self.head.split_last_chunk()) {
+            (FOLDER, _) => {}
+            (FILE, Some((name, length))) => {
+                let mut key = [0; 8];
+                let mut hasher = blake3::Hasher::new();
+                hasher.update(&self.folder_count.to_le_bytes()).update(name);
+                hasher.finalize_xof().fill(&mut key);
+                let bytes = u64::from_le_bytes(*length);
+                let file = ScannedFile { key: u64::from_le_bytes(key), bytes, offset: 0 };
+                self.file = (bytes > 0).then_some(file);
+            }
+            _ => self.is_in_folder = false,
+        }
+        self.head.clear();
+        count
+    }
+}
+
+/// The length of an item up to its content, as far as its first bytes tell.
+fn head_bytes(head: &[u8]) -> usize {
+    match *head {
+        [FOLDER, low, high, ..] => 3 + usize::from(u16::from_le_bytes([low, high])),
+        [FILE, low, high, ..] => 3 + usize::from(u16::from_le_bytes([low, high])) + 8,
+        [FOLDER | FILE, ..] => 3,
+        _ => 1,
+    }
 }
 
 fn invalid(message: impl Into<String>) -> io::Error {
@@ -226,6 +318,10 @@ mod tests {
         bytes
     }
 
+    fn reader_of(stream: &[u8]) -> SnapshotReader {
+        SnapshotReader::new(Default::default(), io::Cursor::new(stream.to_vec()))
+    }
+
     /// A folder with one entry, as `write_folder` would write it.
     fn entry(kind: u8, name: &str, content: &[u8]) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
@@ -247,14 +343,14 @@ mod tests {
         fs::write(from.join("a"), b"").unwrap();
         let mut stream = written(&from);
         stream.extend(b"rest");
-        let mut reader = stream.as_slice();
+        let mut reader = reader_of(&stream);
         read_folder(&mut reader, &to).unwrap();
-        assert_eq!(reader, b"rest");
+        assert_eq!(io::read_to_string(reader).unwrap(), "rest");
         assert_eq!(fs::read(to.join("sub/big")).unwrap(), vec![7; COPY_BYTES + 1]);
         assert!(to.join("sub/empty").is_dir());
         assert_eq!(written(&to), written(&from));
 
-        let again = read_folder(&mut stream.as_slice(), &to).unwrap_err();
+        let again = read_folder(&mut reader_of(&stream), &to).unwrap_err();
         assert!(again.to_string().contains("is not empty"), "{again}");
         fs::remove_dir_all(root).unwrap();
     }
@@ -273,7 +369,7 @@ mod tests {
         let absolute = root.join("outside").display().to_string();
         for name in ["../outside", "a/../../outside", ".", "", &absolute] {
             let stream = entry(FILE, name, &[0; 8]);
-            let error = read_folder(&mut stream.as_slice(), &root.join("inside")).unwrap_err();
+            let error = read_folder(&mut reader_of(&stream), &root.join("inside")).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{name}: {error}");
         }
         assert!(!root.join("outside").exists());
@@ -296,7 +392,7 @@ mod tests {
         let lie = entry(FILE, "file", &u64::MAX.to_le_bytes());
         for (number, stream) in [&lie[..], &lie[..4], b"something else"].iter().enumerate() {
             let folder = root.join(number.to_string());
-            assert!(read_folder(&mut &stream[..], &folder).is_err());
+            assert!(read_folder(&mut reader_of(stream), &folder).is_err());
         }
         fs::remove_dir_all(root).unwrap();
     }

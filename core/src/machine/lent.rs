@@ -32,6 +32,11 @@ impl<T> Lent<T> {
         self.0.lock().as_ref().map(inspect)
     }
 
+    /// Like `inspect`, but may change the stream.
+    pub(crate) fn change<R>(&mut self, change: impl FnOnce(&mut T) -> R) -> Option<R> {
+        self.0.lock().as_mut().map(change)
+    }
+
     fn with<R>(&self, late: &str, access: impl FnOnce(&mut T) -> io::Result<R>) -> io::Result<R> {
         match self.0.lock().as_mut() {
             Some(stream) => access(stream),

@@ -187,7 +187,7 @@ impl Request {
                 Request::SaveSnapshot(writer, reply.cancelled_by(by))
             }
             Request::RestoreSnapshot(reader, reply) => {
-                let reader = SnapshotReader::new(reader.info(), Cancellable::new(reader, by));
+                let reader = reader.cancelled_by(by);
                 Request::RestoreSnapshot(reader, reply.cancelled_by(by).of_caller(caller))
             }
             Request::Query(data, reply) => Request::Query(data, reply.cancelled_by(by)),

@@ -20,7 +20,7 @@ use crate::log::{
 };
 use crate::options::NodeOptions;
 use crate::replica::HeldGroup;
-use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
+use crate::snapshot::{BlockSizes, DirectoryStorage, FileSetDisk, SnapshotStore};
 use crate::transport::RollbackDetector;
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, NodeId};
@@ -109,11 +109,12 @@ impl NodeStorage {
                 // leaves free.
                 let free_bytes_min = log.free_bytes_min() / 2;
                 let disk = disks.snapshots.clone();
+                let files = Some(FileSetDisk { disk: disk.clone(), free_bytes_min });
                 let identity = identity.clone();
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?
                     .owned(move || check_snapshot_owner(&*disk, &identity));
                 let storage = WatchedStorage { storage, supervisor: supervisor.clone() };
-                SnapshotStore::open(Arc::new(storage), &recovered, block_sizes)?
+                SnapshotStore::open_with_files(Arc::new(storage), files, &recovered, block_sizes)?
             }
         };
         snapshots.set_compression(options.snapshot_compression);

@@ -30,7 +30,8 @@ pub struct Audit {
 }
 
 impl SnapshotStore {
-    /// Checks that the snapshots in use still exist. Does not verify their content.
+    /// Checks that the snapshots in use still exist. Does not verify their content, and ignores
+    /// their files, which may belong to the state machine.
     ///
     /// **Errors**: any error from the storage.
     pub fn audit(&self) -> Result<Audit> {
@@ -55,18 +56,18 @@ impl SnapshotStore {
         // Thousands of small groups must not each list the blocks of all.
         let is_small = blocks.iter().map(cost).sum::<u64>() < self.registry().blocks.len() as u64;
         let listed = if is_small { Vec::new() } else { self.storage().list(BLOCKS)? };
-        self.has_lost_any(unlisted(blocks, &ObjectNames::from_iter(listed))).map(drop)
+        self.has_lost_any(unlisted(blocks.iter(), &ObjectNames::from_iter(listed))).map(drop)
     }
 
     fn is_lost(&self, manifest: &Manifest, listed: &ObjectNames) -> Result<bool> {
         let SnapshotPoint { group_id, snapshot, .. } = manifest.point;
         let name = manifest_name(group_id, snapshot);
-        if listed.contains(&name) && unlisted(&manifest.blocks, listed).next().is_none() {
+        if listed.contains(&name) && unlisted(manifest.stored_blocks(), listed).next().is_none() {
             return Ok(false);
         }
         // A newer snapshot may have replaced it meanwhile.
         let Ok(_pin) = self.pin(group_id, snapshot) else { return Ok(false) };
-        Ok(self.has_lost_any(unlisted(&manifest.blocks, listed))?
+        Ok(self.has_lost_any(unlisted(manifest.stored_blocks(), listed))?
             || !listed.contains(&name) && !self.storage().get(&name, &mut Vec::new())?)
     }
 
@@ -87,6 +88,9 @@ impl SnapshotStore {
     }
 }
 
-fn unlisted<'a>(blocks: &'a [Block], listed: &'a ObjectNames) -> impl Iterator<Item = &'a Block> {
-    blocks.iter().filter(|block| !listed.contains(&block_name(&block.hash)))
+fn unlisted<'a>(
+    blocks: impl Iterator<Item = &'a Block>,
+    listed: &'a ObjectNames,
+) -> impl Iterator<Item = &'a Block> {
+    blocks.filter(|block| !listed.contains(&block_name(&block.hash)))
 }

@@ -1,9 +1,11 @@
 //! Reads a snapshot block by block, and returns only verified data.
 
 use std::io::{self, Read};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::block::BlockSizes;
+use super::files::FileSetReader;
 use super::io_error;
 use super::manifest::Manifest;
 use super::store::SnapshotPin;
@@ -14,6 +16,11 @@ use crate::types::error::{Code, Error, Result};
 /// Reads one snapshot and pins it. It buffers one block, regardless of the stream's length.
 pub struct BlockReader {
     pin: SnapshotPin,
+    files: Option<FileSetReader>,
+    /// Where each block begins in the stream.
+    offsets: Vec<u64>,
+    /// The position of `read` in the stream.
+    offset: u64,
     next_block: usize,
     /// The current block.
     block: Buffer,
@@ -25,7 +32,23 @@ pub struct BlockReader {
 
 impl BlockReader {
     pub(super) fn new(pin: SnapshotPin) -> BlockReader {
-        BlockReader { pin, next_block: 0, block: Buffer::default(), position: 0, failure: None }
+        let disk = pin.store().shared.file_set_disk.as_ref();
+        let files = disk.and_then(|disk| FileSetReader::new(disk, pin.manifest()));
+        let mut offsets = vec![0];
+        for block in pin.manifest().blocks.iter() {
+            offsets.push(offsets[offsets.len() - 1] + u64::from(block.bytes));
+        }
+        let block = Buffer::default();
+        BlockReader {
+            pin,
+            files,
+            offsets,
+            offset: 0,
+            next_block: 0,
+            block,
+            position: 0,
+            failure: None,
+        }
     }
 
     pub fn manifest(&self) -> &Arc<Manifest> {
@@ -38,11 +61,11 @@ impl BlockReader {
     /// **Errors**: `Corrupted`, which names the damaged object; any error from the storage.
     pub fn next_block(&mut self) -> Result<Option<&[u8]>> {
         self.position = 0;
-        let Some(block) = self.pin.manifest().blocks.get(self.next_block) else {
+        if self.next_block >= self.manifest().blocks.len() {
             self.block.clear();
             return Ok(None);
-        };
-        if let Err(error) = self.pin.store().read_block(block, &mut self.block) {
+        }
+        if let Err(error) = self.read_block(self.next_block) {
             self.block.clear();
             self.failure = Some(error.clone());
             return Err(error);
@@ -52,10 +75,48 @@ impl BlockReader {
         Ok(Some(&self.block))
     }
 
+    fn read_block(&mut self, number: usize) -> Result<()> {
+        let blocks = &self.pin.manifest().blocks[..=number];
+        if let Some(files) = &self.files {
+            if files.read(blocks, self.offsets[number], &mut self.block)? {
+                return Ok(());
+            }
+        }
+        self.pin.store().read_block(&blocks[number], &mut self.block)
+    }
+
+    /// Links `target` to the file whose `bytes` bytes begin `unread_bytes` before the position of
+    /// `read`, and skips the rest of them. Returns false if the caller must copy them instead, as
+    /// it must unless `verify` has succeeded.
+    pub(crate) fn link(&mut self, unread_bytes: u64, bytes: u64, target: &Path) -> bool {
+        let Some(start) = self.offset.checked_sub(unread_bytes) else { return false };
+        let is_in_state = bytes <= self.manifest().state_bytes().saturating_sub(start);
+        if !is_in_state || !self.files.as_mut().is_some_and(|it| it.link(start, bytes, target)) {
+            return false;
+        }
+        let skipped_bytes = bytes.saturating_sub(unread_bytes);
+        self.offset += skipped_bytes;
+        if skipped_bytes <= (self.block.len() - self.position) as u64 {
+            self.position += skipped_bytes as usize;
+        } else {
+            self.next_block = self.offsets.partition_point(|start| *start <= self.offset) - 1;
+            self.position = self.block.len();
+        }
+        true
+    }
+
+    /// How many bytes of the state machine's part `read` has yet to return.
+    pub(crate) fn state_bytes_left(&self) -> u64 {
+        self.manifest().state_bytes().saturating_sub(self.offset)
+    }
+
     /// Reads and verifies all blocks, until `is_stopped`. Then rewinds.
     ///
     /// **Errors**: as `next_block`.
     pub(crate) fn verify(&mut self, is_stopped: impl Fn() -> bool) -> Result<()> {
+        if let Some(files) = &mut self.files {
+            files.find_free_files()?;
+        }
         while !is_stopped() && self.next_block()?.is_some() {}
         self.next_block = 0;
         Ok(())
@@ -66,12 +127,7 @@ impl BlockReader {
     /// **Errors**: as `next_block`.
     pub(crate) fn read_keys(&mut self) -> Result<Option<Box<StoredKeys>>> {
         let manifest = self.manifest().clone();
-        let mut skipped_bytes = 0;
-        self.next_block = 0;
-        while skipped_bytes < manifest.state_bytes() {
-            skipped_bytes += u64::from(manifest.blocks[self.next_block].bytes);
-            self.skip_block();
-        }
+        self.next_block = self.offsets.partition_point(|start| *start < manifest.state_bytes());
         let mut keys = Vec::new();
         while let Some(block) = self.next_block()? {
             keys.extend_from_slice(block);
@@ -117,11 +173,15 @@ impl BlockReader {
 impl Read for BlockReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.position == self.block.len() && !buffer.is_empty() {
+            let start = self.offsets.get(self.next_block).copied().unwrap_or(u64::MAX);
             self.next_block().map_err(|error| io_error(&error))?;
+            // A linked file may end within the block.
+            self.position = self.offset.saturating_sub(start) as usize;
         }
         let taken = buffer.len().min(self.block.len() - self.position);
         buffer[..taken].copy_from_slice(&self.block[self.position..self.position + taken]);
         self.position += taken;
+        self.offset += taken as u64;
         Ok(taken)
     }
 }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use super::block::{Block, BlockHash};
+use super::files::FileSetWriter;
 use super::manifest::{Manifest, SnapshotPoint, BLOCKS_MAX};
 use super::store::SnapshotStore;
 use super::writer::BlockSink;
 use crate::deliberate::{is_on, Bug};
+use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 
 /// A snapshot that is being written or received. It keeps the hashes of all blocks in memory.
@@ -22,6 +24,10 @@ pub struct SnapshotBuilder {
     keeps_blocks: bool,
     blocks: Vec<Block>,
     stream_bytes: u64,
+    /// Present if the large files of the stream are stored as files.
+    files: Option<FileSetWriter>,
+    /// For each block that `files` has taken, whether it is placed, and so is no object.
+    is_placed: Vec<bool>,
     /// The number of failed syncs when the snapshot began.
     failed_syncs: u64,
     is_finished: bool,
@@ -39,7 +45,7 @@ impl SnapshotBuilder {
         // An earlier attempt with this id may have left a manifest that could not be deleted then.
         begin().or_else(|_| store.collect().and_then(|()| begin()))?;
         let failed_syncs = store.registry().blocks.failed_syncs();
-        let builder = SnapshotBuilder {
+        let mut builder = SnapshotBuilder {
             compresses: store.compresses_at(point.feature_level()),
             store,
             point,
@@ -47,12 +53,19 @@ impl SnapshotBuilder {
             keeps_blocks: is_received && !is_on(Bug::DeleteWhatHasArrived),
             blocks: Vec::new(),
             stream_bytes: 0,
+            files: None,
+            is_placed: Vec::new(),
             failed_syncs,
             is_finished: false,
         };
         if is_received {
-            let SnapshotPoint { group_id, index, .. } = builder.point;
+            let SnapshotPoint { group_id, snapshot, index, .. } = builder.point;
             builder.store.put_mark(group_id, index).map_err(not_stored)?;
+            let disk = builder.store.shared.file_set_disk.clone();
+            if let (Some(disk), true) = (disk, builder.point.may_have_files()) {
+                let set = builder.store.registry().begin_files(group_id, snapshot);
+                builder.files = set.map(|set| FileSetWriter::new(disk, group_id, set));
+            }
         }
         Ok(builder)
     }
@@ -81,9 +94,43 @@ impl SnapshotBuilder {
         self.store.use_block(&block)
     }
 
+    /// Whether the stream may be stored as files. Each block must then be passed to `put` or
+    /// `reuse`, in order, even if the storage has it.
+    pub(super) fn has_files(&self) -> bool {
+        self.files.is_some()
+    }
+
+    /// Whether an earlier transfer may have left files.
+    pub(super) fn has_earlier_files(&self) -> bool {
+        self.files.as_ref().is_some_and(FileSetWriter::is_resumed)
+    }
+
+    /// Takes the block that was added last from the storage if it `is_stored`, or else from its
+    /// place in the files. If that returns false, `content` is what the place holds instead.
+    pub(super) fn reuse(&mut self, is_stored: bool, content: &mut Buffer) -> Result<bool> {
+        let (Some(files), Some(&block)) = (&self.files, self.blocks.last()) else {
+            return Ok(is_stored);
+        };
+        let is_read = is_stored && self.store.read_block(&block, content).is_ok();
+        if !is_read {
+            files.read_in_place(&self.blocks, content);
+            if content.len() != block.bytes as usize || Block::of(content) != block {
+                return Ok(false);
+            }
+        }
+        self.store_block(&block.hash, content, !is_read).map(|()| true)
+    }
+
     /// Stores the content of a block that was added.
     pub(crate) fn put(&mut self, hash: &BlockHash, content: &[u8]) -> Result<()> {
-        let put = self.store.put_block(hash, content, self.compresses);
+        self.store_block(hash, content, false)
+    }
+
+    fn store_block(&mut self, hash: &BlockHash, content: &[u8], is_in_place: bool) -> Result<()> {
+        let put = match self.place(hash, content, is_in_place) {
+            Ok(false) => self.store.put_block(hash, content, self.compresses),
+            placed => placed.map(drop),
+        };
         if put.as_ref().is_err_and(|error| error.code == Code::NoSpace) {
             // The log may need the space too.
             self.keeps_blocks = false;
@@ -95,15 +142,36 @@ impl SnapshotBuilder {
         put
     }
 
+    /// Returns whether the block is now in the files.
+    fn place(&mut self, hash: &BlockHash, content: &[u8], is_in_place: bool) -> Result<bool> {
+        let Some(files) = &mut self.files else { return Ok(false) };
+        let number = self.is_placed.len();
+        assert_eq!(self.blocks[number].hash, *hash, "blocks are placed in the order of the stream");
+        self.store.with_room(|| files.check_space(content.len()))?;
+        let is_placed = files.place(&self.blocks[..=number], content, is_in_place)?;
+        self.is_placed.push(is_placed);
+        if is_placed {
+            self.store.registry().blocks.release(&[*hash]);
+        }
+        Ok(is_placed)
+    }
+
+    /// The blocks to which this holds a reference in the store.
+    fn stored_blocks(&self) -> impl Iterator<Item = &Block> {
+        let blocks = self.blocks.iter().enumerate();
+        blocks.filter(|(number, _)| self.is_placed.get(*number) != Some(&true)).map(|(_, it)| it)
+    }
+
     /// Completes the snapshot. It is durable on return. A local snapshot replaces the older ones. A
     /// received one is not used before [`SnapshotStore::installed`].
     ///
     /// **Errors**: any error from the storage; `Stopped` if the snapshot was removed in
     /// the meantime.
     pub(crate) fn finish(mut self) -> Result<Arc<Manifest>> {
+        let files = self.files.as_mut().map(FileSetWriter::finish).transpose()?.flatten();
         self.sync()?;
         // The log is about to be compacted, so this is the last moment at which a loss is harmless.
-        self.store.find_lost_blocks(&self.blocks)?;
+        self.store.find_lost_blocks(&Vec::from_iter(self.stored_blocks().copied()))?;
         self.check_blocks()?;
         let bytes: u64 = self.blocks.iter().map(|block| u64::from(block.bytes)).sum();
         self.store
@@ -114,6 +182,7 @@ impl SnapshotBuilder {
             point: self.point.clone(),
             stream_bytes: self.stream_bytes,
             blocks: Arc::new(std::mem::take(&mut self.blocks)),
+            files: files.map(Arc::new),
         });
         let stored = self.store.put_manifest(&manifest);
         if let Err(error) = stored.and_then(|()| self.sync()) {
@@ -147,7 +216,7 @@ impl SnapshotBuilder {
                 format!("a sync of the snapshots failed while this one was written: {message}");
             return Err(Error::rejected(*code, message));
         }
-        if !self.blocks.iter().all(|block| registry.blocks.is_stored(&block.hash)) {
+        if !self.stored_blocks().all(|block| registry.blocks.is_stored(&block.hash)) {
             let message =
                 "a block of the snapshot is damaged or missing; the next snapshot writes it again";
             return Err(Error::rejected(Code::Busy, message));
@@ -178,8 +247,10 @@ impl BlockSink for SnapshotBuilder {
 impl Drop for SnapshotBuilder {
     fn drop(&mut self) {
         let SnapshotPoint { group_id, snapshot, index, .. } = self.point;
+        // The next transfer may take the file set as soon as the registry has it back.
+        self.files = None;
         if !self.is_finished {
-            let hashes: Arc<[BlockHash]> = self.blocks.iter().map(|block| block.hash).collect();
+            let hashes: Arc<[BlockHash]> = self.stored_blocks().map(|block| block.hash).collect();
             let mut registry = self.store.registry();
             registry.give_up(group_id, snapshot, &hashes);
             if self.keeps_blocks {

@@ -32,7 +32,20 @@ impl SnapshotStore {
             }
             result = result.and(synced);
         }
-        result.and(self.remove_obsolete_marks()).and(self.remove_unused_blocks())
+        result = result.and(self.remove_obsolete_marks());
+        result.and(self.remove_unused_file_sets()).and(self.remove_unused_blocks())
+    }
+
+    fn remove_unused_file_sets(&self) -> Result<()> {
+        let Some(disk) = &self.shared.file_set_disk else { return Ok(()) };
+        let unused = self.registry().take_unused_file_sets();
+        let mut result = Ok(());
+        for (group_id, id) in unused {
+            let deleted = self.check_invariants().and_then(|()| disk.delete(group_id, id));
+            self.registry().file_sets.deleted(group_id, id, deleted.is_ok());
+            result = result.and(deleted);
+        }
+        result
     }
 
     fn remove_obsolete_marks(&self) -> Result<()> {

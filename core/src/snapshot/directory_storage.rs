@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::block::{BlockHash, BLOCK_BYTES_MAX};
 use super::compression::unpack;
+use super::files::FILES;
 use super::store::FOLDERS;
 use crate::disk::{Disk, File, FileSystem, OpenMode};
 use crate::os::lock::Mutex;
@@ -23,9 +24,9 @@ const UNSYNCED: &str = ".unsynced";
 /// The folder of backups.
 const ARCHIVE: &str = "backups";
 /// The maximum number of blocks synced together. Each holds an open file until then.
-const UNSYNCED_FILES_MAX: usize = 32;
+pub(super) const UNSYNCED_FILES_MAX: usize = 32;
 /// The maximum number of bytes synced together.
-const UNSYNCED_BYTES_MAX: usize = 64 << 20;
+pub(super) const UNSYNCED_BYTES_MAX: usize = 64 << 20;
 
 /// A storage on a disk. Each object is a file, and each `/` in its name a folder. The storage's own
 /// path may be a symbolic link, but none of its folders: that could belong to another storage,
@@ -108,6 +109,7 @@ impl DirectoryStorage {
     pub fn open_exclusively(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         let storage = DirectoryStorage::open(disk, free_bytes_min)?;
         let storage = DirectoryStorage { is_exclusive: true, ..storage };
+        storage.check_not_linked(Path::new(FILES))?;
         for folder in FOLDERS.map(Path::new) {
             storage.check_not_linked(folder)?;
             let listed = storage.list_folder(folder)?;
@@ -155,22 +157,6 @@ impl DirectoryStorage {
             return self.sync_block(path, &*file);
         }
         self.on_disk("delete", &unsynced, self.disk.delete(&unsynced))
-    }
-
-    fn check_space(&self, bytes: usize) -> Result<()> {
-        let root = Path::new("");
-        let available = self.disk.available_bytes();
-        let available = self.on_disk("ask for the free space of", root, available)?;
-        let min = self.free_bytes_min;
-        if available >= min.saturating_add(bytes as u64) {
-            return Ok(());
-        }
-        let message = format!(
-            "a snapshot does not fit into {}: {available} bytes are free, its next part needs \
-             {bytes}, and {min} must stay free; free space there",
-            self.disk.display(root)
-        );
-        Err(Error::rejected(Code::NoSpace, message))
     }
 
     /// Creates the temporary file for an object.
@@ -331,6 +317,23 @@ impl DirectoryStorage {
     }
 }
 
+/// Fails unless `bytes` more fit on the disk, and leave `free_bytes_min`.
+pub(super) fn check_space(disk: &dyn Disk, free_bytes_min: u64, bytes: usize) -> Result<()> {
+    let root = || disk.display(Path::new(""));
+    let available = disk
+        .available_bytes()
+        .map_err(|error| Error::from_io("ask for the free space of", root(), &error))?;
+    if available >= free_bytes_min.saturating_add(bytes as u64) {
+        return Ok(());
+    }
+    let message = format!(
+        "a snapshot does not fit into {}: {available} bytes are free, its next part needs \
+         {bytes}, and {free_bytes_min} must stay free; free space there",
+        root()
+    );
+    Err(Error::rejected(Code::NoSpace, message))
+}
+
 fn unsynced_path(path: &Path) -> PathBuf {
     PathBuf::from(format!("{}{UNSYNCED}", path.display()))
 }
@@ -346,7 +349,7 @@ impl Storage for DirectoryStorage {
         let path = Path::new(name);
         let folder = path.parent().unwrap_or(Path::new(""));
         self.on_disk("create", folder, self.disk.create_dir(folder))?;
-        self.check_space(content.len())?;
+        check_space(&*self.disk, self.free_bytes_min, content.len())?;
         let (new, file) = self.create(name)?;
         let written = self.write(&new, file, path, content);
         if written.is_err() {

@@ -3,17 +3,19 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use prost::Message as _;
 
 use super::block::{Block, BlockHash};
+use super::files::{FileSet, PlacedFile, FILES_MAX};
 use crate::replica::{Membership, SnapshotMeta};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{GroupId, Index, Term, Uuid, FEATURE_LEVEL_FILES, NUMBER_LIMIT};
 use crate::types::storage::OBJECT_BYTES_MAX;
 
-/// The newest format version. Only a snapshot with idempotency keys needs it.
-pub const FORMAT_VERSION: u32 = 2;
+/// The newest format version. A manifest gets the oldest version that can describe it.
+pub const FORMAT_VERSION: u32 = 3;
+const FORMAT_VERSION_WITHOUT_FILES: u32 = 2;
 const FORMAT_VERSION_WITHOUT_KEYS: u32 = 1;
 /// The maximum number of blocks in a snapshot: enough for more than 1.5 TiB of state.
 pub const BLOCKS_MAX: usize = 400_000;
@@ -24,10 +26,14 @@ const HEAD_BYTES: usize = 12;
 const CRC_BYTES: usize = 4;
 /// The encoded size of a block in a list: its hash and a 4-byte length.
 const BLOCK_NAME_BYTES: usize = 36;
+/// The encoded size of a file in a list: its key, offset and length.
+const FILE_BYTES: usize = 24;
 
 // A manifest must fit into one storage object.
-const _: () =
-    assert!(BLOCKS_MAX * BLOCK_NAME_BYTES + MEMBERSHIP_BYTES_MAX + 1000 <= OBJECT_BYTES_MAX);
+const _: () = assert!(
+    BLOCKS_MAX * BLOCK_NAME_BYTES + FILES_MAX * FILE_BYTES + MEMBERSHIP_BYTES_MAX + 1000
+        <= OBJECT_BYTES_MAX
+);
 
 /// The group, index and membership that a snapshot belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,6 +77,9 @@ pub struct Manifest {
     pub stream_bytes: u64,
     /// The blocks of the stream, in order.
     pub blocks: Arc<Vec<Block>>,
+    /// Which bytes of the stream are stored as files. The state machine may have changed those, so
+    /// such a snapshot serves only its own restore, and its idempotency keys.
+    pub files: Option<Arc<FileSet>>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -91,12 +100,23 @@ struct ManifestFields {
     blocks: Bytes,
     #[prost(uint64, tag = "8")]
     keys_bytes: u64,
+    #[prost(bytes = "bytes", tag = "9")]
+    file_set: Bytes,
+    #[prost(bytes = "bytes", tag = "10")]
+    files: Bytes,
 }
 
 impl SnapshotPoint {
     /// The feature level of the group as of `index`; 0 if it has no membership.
     pub(crate) fn feature_level(&self) -> u32 {
         Membership::from_bytes(&self.membership).map_or(0, |membership| membership.feature_level)
+    }
+
+    /// Whether this is an on-disk state, of a group whose members can all read a file set. A backup
+    /// is not: it has no membership, and no other member need have its state.
+    pub(super) fn may_have_files(&self) -> bool {
+        let membership = Membership::from_bytes(&self.membership).unwrap_or_default();
+        membership.last_user_index.is_some() && membership.feature_level >= FEATURE_LEVEL_FILES
     }
 
     /// Validates the values, which may come from a peer or a damaged file.
@@ -139,11 +159,23 @@ impl Manifest {
             && membership().last_user_index.is_some()
     }
 
+    /// The blocks that are objects in the storage.
+    pub fn stored_blocks(&self) -> impl Iterator<Item = &Block> {
+        let mut end = 0;
+        self.blocks.iter().filter(move |block| {
+            let offset = end;
+            end += u64::from(block.bytes);
+            self.files.as_ref().is_none_or(|set| set.overlapping(offset, block.bytes).is_empty())
+        })
+    }
+
     pub(super) fn block_hashes(&self) -> Arc<[BlockHash]> {
-        self.blocks.iter().map(|block| block.hash).collect()
+        self.stored_blocks().map(|block| block.hash).collect()
     }
 
     pub fn encode(&self) -> Vec<u8> {
+        let files = self.files.iter().flat_map(|set| &set.files);
+        let numbers = files.flat_map(|file| [file.key, file.offset, file.bytes]);
         let fields = ManifestFields {
             snapshot: Bytes::copy_from_slice(&self.point.snapshot.0),
             group_id: self.point.group_id,
@@ -153,9 +185,14 @@ impl Manifest {
             stream_bytes: self.stream_bytes,
             blocks: encode_blocks(&self.blocks),
             keys_bytes: self.point.keys_bytes,
+            file_set: self.files.iter().flat_map(|set| set.id.0).collect(),
+            files: numbers.flat_map(u64::to_le_bytes).collect(),
         };
-        let has_keys = self.point.keys_bytes > 0;
-        let version = if has_keys { FORMAT_VERSION } else { FORMAT_VERSION_WITHOUT_KEYS };
+        let version = match self.files {
+            Some(_) => FORMAT_VERSION,
+            None if self.point.keys_bytes > 0 => FORMAT_VERSION_WITHOUT_FILES,
+            None => FORMAT_VERSION_WITHOUT_KEYS,
+        };
         let mut bytes = Vec::with_capacity(HEAD_BYTES + fields.encoded_len() + CRC_BYTES);
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&version.to_le_bytes());
@@ -212,7 +249,24 @@ impl ManifestFields {
         let blocks = decode_blocks(&self.blocks, BLOCKS_MAX)?;
         let stream_bytes = blocks.iter().map(|block| u64::from(block.bytes)).sum::<u64>();
         let is_possible = point.check().is_ok() && stream_bytes == self.stream_bytes;
-        is_possible.then(|| Manifest { point, stream_bytes, blocks: Arc::new(blocks) })
+        let files = if self.files.is_empty() { None } else { Some(Arc::new(self.file_set()?)) };
+        is_possible.then(|| Manifest { point, stream_bytes, blocks: Arc::new(blocks), files })
+    }
+
+    /// `None` unless the files are parts of the stream, in its order.
+    fn file_set(&self) -> Option<FileSet> {
+        let mut files = Vec::new();
+        let mut end = 0;
+        for mut fields in self.files.chunks(FILE_BYTES) {
+            let mut next = || fields.try_get_u64_le().ok();
+            let file = PlacedFile { key: next()?, offset: next()?, bytes: next()? };
+            if file.offset < end || file.bytes == 0 {
+                return None;
+            }
+            end = file.offset.checked_add(file.bytes).filter(|end| *end <= self.stream_bytes)?;
+            files.push(file);
+        }
+        Some(FileSet { id: Uuid::from_slice(&self.file_set)?, files })
     }
 }
 
@@ -257,6 +311,7 @@ mod tests {
             },
             stream_bytes: 7,
             blocks: Arc::new(blocks),
+            files: None,
         }
     }
 

@@ -3,7 +3,8 @@
 //! A state machine writes its state as one stream. The stream is split into [`Block`]s, each named
 //! by the hash of its content, and a [`Manifest`] lists them. A [`SnapshotStore`] keeps both in a
 //! [`Storage`](crate::Storage). Existing blocks are neither written nor sent again, so an
-//! interrupted transfer resumes where it stopped. See `docs/concepts/snapshots.md`.
+//! interrupted transfer resumes where it stopped. The large files of an on-disk state are kept as
+//! files instead: see `files/`, and `docs/concepts/snapshots.md`.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -20,6 +21,7 @@ pub mod compression;
 mod deletion;
 mod directory_storage;
 pub mod exchange;
+mod files;
 mod invariants;
 pub mod manifest;
 mod opening;
@@ -37,6 +39,7 @@ pub use exchange::{
     receive_snapshot, send_snapshot, Begin, FramedStream, Pace, SnapshotSource, TransferLink,
     Unlimited,
 };
+pub use files::FileSetDisk;
 pub use manifest::{Manifest, SnapshotPoint, StatePoint};
 pub(crate) use store::MANIFESTS;
 pub use store::{SnapshotPin, SnapshotStore};

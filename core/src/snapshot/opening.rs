@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::block::{BlockHash, BlockSizes};
+use super::files::FileSetDisk;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::registry::{SnapshotRegistry, StoredCondition};
 use super::store::{
@@ -32,6 +33,12 @@ pub(super) struct PendingScan {
     failure: Option<Error>,
 }
 
+impl PendingScan {
+    fn new(recovered: &[RecoveredGroup]) -> PendingScan {
+        PendingScan { recovered: recovered.into(), failed_reads: 0, failure: None }
+    }
+}
+
 impl SnapshotStore {
     /// Opens the store. Deletes incomplete and outdated snapshots, and those of groups that are
     /// not in the log.
@@ -47,7 +54,19 @@ impl SnapshotStore {
         recovered: &[RecoveredGroup],
         block_sizes: BlockSizes,
     ) -> Result<SnapshotStore> {
-        let store = SnapshotStore::open_later(storage, recovered, block_sizes);
+        SnapshotStore::open_with_files(storage, None, recovered, block_sizes)
+    }
+
+    /// Like `open`. If `storage` is the directory on `file_set_disk`, the large files of an on-disk
+    /// state are received as files.
+    pub fn open_with_files(
+        storage: Arc<dyn Storage>,
+        file_set_disk: Option<FileSetDisk>,
+        recovered: &[RecoveredGroup],
+        block_sizes: BlockSizes,
+    ) -> Result<SnapshotStore> {
+        let pending_scan = PendingScan::new(recovered);
+        let store = SnapshotStore::new(storage, file_set_disk, pending_scan, block_sizes);
         match store.read_storage() {
             Err(_)
                 if store
@@ -66,9 +85,7 @@ impl SnapshotStore {
         recovered: &[RecoveredGroup],
         block_sizes: BlockSizes,
     ) -> SnapshotStore {
-        let pending_scan =
-            PendingScan { recovered: recovered.into(), failed_reads: 0, failure: None };
-        SnapshotStore::new(storage, pending_scan, block_sizes)
+        SnapshotStore::new(storage, None, PendingScan::new(recovered), block_sizes)
     }
 
     /// Whether the storage has been scanned successfully.
@@ -97,6 +114,11 @@ impl SnapshotStore {
         for name in self.storage().list(BLOCKS)? {
             if let Some(hash) = name.strip_prefix(BLOCKS).and_then(BlockHash::parse) {
                 self.registry().blocks.found(hash);
+            }
+        }
+        if let Some(disk) = &self.shared.file_set_disk {
+            for (group_id, id) in disk.list()? {
+                self.registry().file_sets.found(group_id, id);
             }
         }
         let unreadable = self.find_manifests(&recovered)?;
@@ -208,7 +230,8 @@ impl SnapshotStore {
         let mut content = Buffer::default();
         loop {
             let Ok(Some(newest)) = self.registry().newest(group_id) else { return false };
-            match newest.blocks.iter().try_for_each(|block| self.read_block(block, &mut content)) {
+            let read = newest.stored_blocks().try_for_each(|it| self.read_block(it, &mut content));
+            match read {
                 Err(error) if error.code == Code::Corrupted => {
                     self.registry().mark_damaged(group_id, newest.point.snapshot, error);
                 }
@@ -292,7 +315,7 @@ impl SnapshotStore {
         held: Option<&RecoveredGroup>,
     ) -> StoredCondition {
         let registry = self.registry();
-        let hashes = manifest.blocks.iter().map(|block| block.hash);
+        let hashes = manifest.stored_blocks().map(|block| block.hash);
         let (present, missing): (Vec<_>, Vec<_>) =
             hashes.partition(|hash| registry.blocks.contains(hash));
         drop(registry);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::block::BlockHash;
 use super::block_table::BlockTable;
+use super::files::{FileSetTable, FileSetUse};
 use super::invariants::Invariants;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::running_calls::RunningCalls;
@@ -23,6 +24,7 @@ pub(super) struct SnapshotRegistry {
     marks: BTreeSet<GroupId>,
     obsolete_marks: BTreeSet<GroupId>,
     pub(super) blocks: BlockTable,
+    pub(super) file_sets: FileSetTable,
     pub(super) running_calls: RunningCalls,
 }
 
@@ -107,6 +109,7 @@ impl SnapshotRegistry {
             marks: BTreeSet::new(),
             obsolete_marks: BTreeSet::new(),
             blocks: BlockTable::new(invariants),
+            file_sets: FileSetTable::default(),
             running_calls: RunningCalls::default(),
         }
     }
@@ -167,6 +170,19 @@ impl SnapshotRegistry {
         }
     }
 
+    /// Chooses the file set of a snapshot that has begun.
+    pub(super) fn begin_files(&mut self, group_id: GroupId, snapshot: Uuid) -> Option<FileSetUse> {
+        let slots = self.groups.get(&group_id).into_iter().flatten();
+        let damaged = slots.filter(|(_, slot)| slot.is_damaged_and_unused());
+        let damaged = damaged.map(|(snapshot, _)| *snapshot).collect();
+        self.file_sets.release(group_id, snapshot);
+        self.file_sets.begin(group_id, snapshot, &damaged)
+    }
+
+    pub(super) fn take_unused_file_sets(&mut self) -> Vec<(GroupId, Uuid)> {
+        self.file_sets.take_unused(&self.marks)
+    }
+
     /// Records that the manifest of a snapshot is about to be stored.
     pub(super) fn begin_manifest(&mut self, group_id: GroupId, snapshot: Uuid) {
         self.assert_slot(
@@ -187,7 +203,7 @@ impl SnapshotRegistry {
         let snapshot = manifest.point.snapshot;
         let is_stored = |slot: &SnapshotSlot| slot.has_writer() && slot.has_manifest;
         self.assert_slot(group_id, snapshot, is_stored, "a complete snapshot has its manifest");
-        let has_blocks = manifest.blocks.iter().all(|block| self.blocks.is_used(&block.hash));
+        let has_blocks = manifest.stored_blocks().all(|block| self.blocks.is_used(&block.hash));
         self.invariants.assert(has_blocks, "a complete snapshot uses all its blocks");
         let Some(slot) = self.slot(group_id, snapshot) else { return false };
         if !matches!(slot.state, SnapshotState::Writing) {
@@ -206,6 +222,19 @@ impl SnapshotRegistry {
 
     /// Adds a snapshot found in the storage at startup.
     pub(super) fn found(&mut self, group_id: GroupId, snapshot: Uuid, found: StoredCondition) {
+        match &found {
+            StoredCondition::Intact { manifest: Manifest { files: None, .. }, .. } => {}
+            StoredCondition::Intact {
+                manifest: Manifest { files: Some(set), .. },
+                is_consistent,
+            } => {
+                self.file_sets.add_user(group_id, Some(set.id), snapshot);
+                if *is_consistent {
+                    self.file_sets.installed(group_id, snapshot);
+                }
+            }
+            _ => self.file_sets.add_user(group_id, None, snapshot),
+        }
         let (state, blocks) = match found {
             StoredCondition::Intact { manifest, is_consistent } => {
                 let blocks = manifest.block_hashes();
@@ -251,6 +280,7 @@ impl SnapshotRegistry {
                 for hash in all.iter() {
                     self.blocks.add_use(*hash);
                 }
+                self.file_sets.add_user(*group_id, None, Uuid::NIL);
                 let state = SnapshotState::Unlisted;
                 let blocks = all.clone();
                 let slot = SnapshotSlot { state, blocks, pins: 0, has_manifest: true };
@@ -280,6 +310,7 @@ impl SnapshotRegistry {
         let SnapshotState::Unconfirmed(manifest) = &slot.state else { return };
         let index = manifest.point.index;
         slot.state = SnapshotState::Ready(manifest.clone());
+        self.file_sets.installed(group_id, snapshot);
         // The state from before a recovery may have a higher index.
         for (other, slot) in self.groups.get_mut(&group_id).into_iter().flatten() {
             if *other != snapshot && matches!(slot.state, SnapshotState::Ready(_)) {
@@ -393,6 +424,8 @@ impl SnapshotRegistry {
             for hash in blocks.iter() {
                 self.blocks.add_use(*hash);
             }
+        } else {
+            self.file_sets.release(group_id, snapshot);
         }
     }
 
@@ -406,7 +439,9 @@ impl SnapshotRegistry {
 
     /// Whether the storage may have a snapshot of a group, or a part of one.
     pub(super) fn has_group(&self, group_id: GroupId) -> bool {
-        self.groups.contains_key(&group_id) || self.partial.contains_key(&group_id)
+        self.groups.contains_key(&group_id)
+            || self.partial.contains_key(&group_id)
+            || self.file_sets.has_group(group_id)
     }
 
     /// Marks as obsolete what a newly ready snapshot supersedes: older snapshots, damaged ones, and
@@ -488,7 +523,10 @@ impl SnapshotRegistry {
         let mut slots = self.groups.values().flat_map(BTreeMap::values);
         let is_removable =
             |slot: &SnapshotSlot| matches!(slot.state, SnapshotState::Obsolete) && slot.pins == 0;
-        !slots.any(is_removable) && self.obsolete_marks.is_empty() && !self.blocks.has_unused()
+        !slots.any(is_removable)
+            && self.obsolete_marks.is_empty()
+            && !self.blocks.has_unused()
+            && self.file_sets.unused(&self.marks).is_empty()
     }
 
     /// Returns the snapshots whose manifests are to be removed now. Report the result of each
@@ -528,6 +566,7 @@ impl SnapshotRegistry {
         if !succeeded {
             return self.mark_obsolete(group_id, snapshot);
         }
+        self.file_sets.release(group_id, snapshot);
         let Some(slots) = self.groups.get_mut(&group_id) else { return };
         if let Some(slot) = slots.remove(&snapshot) {
             self.blocks.release(&slot.blocks);
@@ -586,7 +625,7 @@ impl SnapshotRegistry {
         partial
     }
 
-    /// Discards the blocks kept from interrupted transfers. Returns whether there were any.
+    /// Discards what is kept from interrupted transfers. Returns whether there was anything.
     pub(super) fn forget_all_partial(&mut self) -> bool {
         let has_blocks = |partial: &PartialSnapshot| !partial.furthest.is_empty();
         let had_blocks = self.partial.values().any(has_blocks);
@@ -594,7 +633,7 @@ impl SnapshotRegistry {
         for group_id in &groups {
             self.forget_partial(*group_id);
         }
-        had_blocks
+        had_blocks || !self.file_sets.unused(&self.marks).is_empty()
     }
 
     pub(super) fn forget_partial(&mut self, group_id: GroupId) {

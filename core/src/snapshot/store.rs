@@ -17,6 +17,7 @@ use super::block_reader::BlockReader;
 use super::block_table::BlockState;
 use super::builder::SnapshotBuilder;
 use super::compression::{compress, unpack};
+use super::files::FileSetDisk;
 use super::invariants::Invariants;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::opening::PendingScan;
@@ -48,6 +49,7 @@ pub struct SnapshotStore {
 
 pub(super) struct SharedStore {
     storage: Arc<dyn Storage>,
+    pub(super) file_set_disk: Option<FileSetDisk>,
     block_sizes: BlockSizes,
     registry: Mutex<SnapshotRegistry>,
     pub(super) invariants: Invariants,
@@ -66,6 +68,7 @@ type WaitFn = Box<dyn Fn(&Signal) + Send + Sync>;
 impl SnapshotStore {
     pub(super) fn new(
         storage: Arc<dyn Storage>,
+        file_set_disk: Option<FileSetDisk>,
         pending_scan: PendingScan,
         block_sizes: BlockSizes,
     ) -> SnapshotStore {
@@ -74,6 +77,7 @@ impl SnapshotStore {
         let pending_scan = Mutex::new(Some(pending_scan));
         let shared = SharedStore {
             storage,
+            file_set_disk,
             block_sizes,
             registry,
             invariants,
@@ -259,7 +263,7 @@ impl SnapshotStore {
             return false;
         };
         let registry = self.registry();
-        held.blocks.iter().any(|block| registry.blocks.has_failed(&block.hash))
+        held.block_hashes().iter().any(|hash| registry.blocks.has_failed(hash))
     }
 
     /// The complete snapshots of all groups that have such a block.
@@ -297,7 +301,7 @@ impl SnapshotStore {
     /// not learn that the transfer succeeded.
     pub(super) fn complete(&self, point: &SnapshotPoint) -> Option<Arc<Manifest>> {
         let manifests = self.list(point.group_id);
-        manifests.into_iter().find(|held| held.point == *point)
+        manifests.into_iter().find(|held| held.point == *point && held.files.is_none())
     }
 
     /// Whether the storage has no blocks.
@@ -362,8 +366,13 @@ impl SnapshotStore {
     }
 
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.with_room(|| self.storage().put(name, content))
+    }
+
+    /// If `attempt` finds no space, discards what interrupted transfers have left, and repeats it.
+    pub(super) fn with_room(&self, attempt: impl Fn() -> Result<()>) -> Result<()> {
         self.check_invariants()?;
-        let put = self.storage().put(name, content);
+        let put = attempt();
         let is_full = put.as_ref().is_err_and(|error| error.code == Code::NoSpace);
         if !is_full || !self.registry().forget_all_partial() {
             return put;
@@ -371,7 +380,7 @@ impl SnapshotStore {
         self.collect_quietly();
         // A file system may not free the space of deleted files until a sync.
         self.sync()?;
-        self.storage().put(name, content)
+        attempt()
     }
 
     /// Reads a block into `content` and verifies its hash. If that fails, a new snapshot with the

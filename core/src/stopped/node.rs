@@ -15,7 +15,7 @@ use crate::options::NodeOptions;
 use crate::replica::{
     is_tombstone, may_keep_skipped, tombstone, undeleted_state, with_undeleted_state, HeldGroup,
 };
-use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
+use crate::snapshot::{BlockSizes, DirectoryStorage, FileSetDisk, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};
 use crate::types::status::Member;
@@ -116,7 +116,9 @@ impl StoppedNode {
         let (mut log, mut logs) = Log::open(log, options)?;
         log.keep_oldest(&mut logs);
         let storage = Arc::new(DirectoryStorage::open_exclusively(snapshot_disk.clone(), 0)?);
-        let snapshots = SnapshotStore::open(storage, &logs, BlockSizes::default())?;
+        let files = Some(FileSetDisk { disk: snapshot_disk.clone(), free_bytes_min: 0 });
+        let snapshots =
+            SnapshotStore::open_with_files(storage, files, &logs, BlockSizes::default())?;
         logs.retain(|group| group.group_id != OWN_RECORDS);
         logs.sort_by_key(|group| group.group_id);
         Ok(StoppedNode { identity, data, log, logs, snapshots, snapshot_disk, directory: None })
@@ -229,6 +231,10 @@ impl StoppedNode {
         progress: &mut dyn FnMut(u64),
     ) -> Result<()> {
         let mut reader = self.snapshots.open_reader(group_id, snapshot)?;
+        if reader.manifest().files.is_some() {
+            // The state machine may have changed its files. A restore verifies them.
+            return reader.read_keys().map(drop);
+        }
         while let Some(block) = reader.next_block()? {
             progress(block.len() as u64);
         }

@@ -112,7 +112,7 @@ pub unsafe extern "C" fn libraft_snapshot_reader_read_folder(
         boundary::call(error, || {
             let path = boundary::required_path(path, "path")?;
             let reader = handle::get(reader)?;
-            let read = folder::read_folder(&mut *reader.stream.lock(), &path);
+            let read = folder::read_folder(&mut reader.stream.lock(), &path);
             read.map_err(|error| stream_error(error, "read a folder from the snapshot"))
         })
     }

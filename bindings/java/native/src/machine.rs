@@ -122,7 +122,7 @@ impl Bridge {
             Argument::Writer(writer) => (numbers(view.as_slice()), Some(Stream::Writer(writer))),
             Argument::Reader(reader) => {
                 let info = reader.info();
-                let stream = Stream::Reader(Default::default(), reader);
+                let stream = Stream::Reader(reader);
                 (numbers(&[info.index, info.term, info.bytes]), Some(stream))
             }
         };

@@ -1,6 +1,5 @@
 //! The calls of `SnapshotWriter.java` and `SnapshotReader.java`.
 
-use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 
@@ -14,8 +13,7 @@ use crate::machine;
 
 pub enum Stream {
     Writer(Box<dyn SnapshotWriter>),
-    /// Begins with what Java had read ahead, and gave back.
-    Reader(VecDeque<u8>, SnapshotReader),
+    Reader(SnapshotReader),
 }
 
 /// Uses the stream of the request that the first value names.
@@ -34,14 +32,12 @@ pub fn invoke(name: &str, mut given: Values) -> Result<Value> {
         ("Snapshot.is_comparison", Stream::Writer(writer)) => {
             return Ok(Value::Flag(writer.is_comparison()));
         }
-        ("Snapshot.read", Stream::Reader(ahead, reader)) => {
-            return read(ahead.chain(reader), given.read("length")?).map_err(failed);
+        ("Snapshot.read", Stream::Reader(reader)) => {
+            return read(reader, given.read("length")?).map_err(failed);
         }
-        ("Snapshot.read_folder", Stream::Reader(ahead, reader)) => {
-            for byte in given.read::<Bytes>("ahead")?.iter().rev() {
-                ahead.push_front(*byte);
-            }
-            read_folder(&mut ahead.chain(reader), &given.read::<PathBuf>("folder")?)
+        ("Snapshot.read_folder", Stream::Reader(reader)) => {
+            reader.unread(&given.read::<Bytes>("ahead")?);
+            read_folder(reader, &given.read::<PathBuf>("folder")?)
         }
         _ => return Err(mismatch()),
     };

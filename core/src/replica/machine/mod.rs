@@ -48,7 +48,7 @@ pub struct MachineTracker {
     /// An entry that was read, and is larger than the room that was counted for the read. The next
     /// drain submits it or drops it.
     unadmitted: Option<Box<Entry>>,
-    /// No entry is applied until this metadata record is durable.
+    /// No entry is applied until this record is durable.
     gated_by: Ticket,
     /// Its own state is durable up to here.
     synced_index: Index,

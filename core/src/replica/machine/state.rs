@@ -326,6 +326,11 @@ impl MachineTracker {
             cx.record_meta();
         }
         self.restored_with = cx.outbox.record_synced(Record::Restored { snapshot });
+        if cx.has_on_disk_machine() {
+            // `apply` may change files that it shares with the snapshot, which a restart needs
+            // until then.
+            self.gated_by = self.restored_with;
+        }
         if let Some(reason) = cx.meta.distrusted.reason(meta.index) {
             return Err(reason.into());
         }

@@ -1,6 +1,7 @@
 //! Restores state machines from this node's snapshots.
 
 use std::io::{self, Read};
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,9 +43,12 @@ struct ProgramReader {
 
 impl Read for ProgramReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // The idempotency keys follow the state.
+        let left_bytes = self.reader.inspect(BlockReader::state_bytes_left).unwrap_or(u64::MAX);
+        let length = left_bytes.min(buffer.len() as u64) as usize;
         let mut failures = 0;
         loop {
-            let read = self.reader.read(buffer);
+            let read = self.reader.read(&mut buffer[..length]);
             // A failed attempt counts too, since the program is not to blame for the wait.
             if !matches!(read, Ok(0)) {
                 self.job.progress();
@@ -155,9 +159,9 @@ impl MachineSnapshots {
         let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
         let info = SnapshotInfo { index, term, bytes: manifest.state_bytes() };
         // Damage must be found before the program has read anything, if the state could be rebuilt
-        // from the log instead, or if the restore cannot be repeated.
+        // from the log instead, if the restore cannot be repeated, or if files may be linked.
         let has_whole_log = matches!(restore, RestoreSource::Newest { has_whole_log: true });
-        if has_whole_log || queue.restores_asynchronously {
+        if has_whole_log || queue.restores_asynchronously || manifest.files.is_some() {
             let verified = reader.verify(|| queue.is_stopped());
             if queue.is_stopped() {
                 return queue.answered(None);
@@ -175,13 +179,19 @@ impl MachineSnapshots {
         let job = watch.job.clone();
         job.set_limit(Duration::from_millis(queue.restore_timeout_ms));
         queue.restore.set(job.clone());
+        let mut of_links = reader.share();
+        let job_of_links = job.clone();
+        let link = move |unread_bytes, bytes, target: &Path| {
+            job_of_links.progress();
+            of_links.change(|reader| reader.link(unread_bytes, bytes, target)) == Some(true)
+        };
         let stream = ProgramReader {
             reader: reader.share(),
             snapshots: self.clone(),
             queue: queue.clone(),
             job,
         };
-        let for_program = SnapshotReader::new(info, stream.take(manifest.state_bytes()));
+        let for_program = SnapshotReader::new(info, stream).linking(link);
         let snapshots = self.clone();
         let queue_of_reply = queue.clone();
         let reply = Reply::new(move |restored: MachineResult<()>| {

@@ -63,8 +63,9 @@ pub fn begin_save(
     }
     let Some(state) = state else { return };
     let newest = transfers.store.newest(state.point.group_id).ok().flatten();
-    let is_saved =
-        newest.is_some_and(|it| it.point.index >= state.point.index && !it.has_only_keys());
+    let is_saved = newest.is_some_and(|it| {
+        it.point.index >= state.point.index && !it.has_only_keys() && it.files.is_none()
+    });
     if group.queue.kind == MachineKind::OnDisk && !is_saved {
         // Its keys replace the stored ones, which must never be ahead of the durable state.
         if !state.keys.is_empty() {

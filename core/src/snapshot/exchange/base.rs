@@ -1,6 +1,6 @@
 //! The *base* of a transfer: the blocks of the receiver in which it looks for the chunks of a
 //! changed block. They are those of its newest snapshot, and those that interrupted transfers have
-//! left.
+//! left. A block of a file is also compared with what such a transfer has left at its place.
 //!
 //! An index of all chunks would take 1% of the state's size in memory. So each block has only a
 //! *sketch*, its smallest chunk hashes (Broder's MinHash), and a block is searched if the changed
@@ -24,6 +24,8 @@ const SKETCHES_PER_BLOCK: usize = 4;
 const FIRST_SKETCHES: usize = 32;
 /// A changed block is assembled from at most this many.
 const SOURCES_MAX: usize = 4;
+/// The position that stands for [`DeltaBase::in_place`].
+const IN_PLACE: usize = usize::MAX;
 
 pub(super) struct DeltaBase {
     store: SnapshotStore,
@@ -43,6 +45,7 @@ pub(super) struct DeltaBase {
     /// The content of the block that was read last.
     content: Buffer,
     current: Option<usize>,
+    in_place: Buffer,
 }
 
 /// Where the chunks of a changed block come from.
@@ -68,11 +71,11 @@ impl Recipe {
 }
 
 impl DeltaBase {
-    /// `None` if the store has nothing of the group.
-    pub fn of(store: &SnapshotStore, group_id: GroupId) -> Option<DeltaBase> {
+    /// `None` if the store has no blocks of the group, unless it `has_files` of an earlier transfer.
+    pub fn of(store: &SnapshotStore, group_id: GroupId, has_files: bool) -> Option<DeltaBase> {
         let newest = store.newest(group_id).ok().flatten();
         let pin = newest.and_then(|newest| store.pin(group_id, newest.point.snapshot).ok());
-        let of_newest = pin.iter().flat_map(|pin| pin.manifest().blocks.iter());
+        let of_newest = pin.iter().flat_map(|pin| pin.manifest().stored_blocks());
         let mut blocks = store.registry().partial_blocks(group_id);
         blocks.extend(of_newest.map(|block| block.hash));
         let mut positions = BTreeMap::new();
@@ -80,7 +83,7 @@ impl DeltaBase {
             let next = positions.len();
             *positions.entry(*hash).or_insert(next) == next
         });
-        (!blocks.is_empty()).then(|| DeltaBase {
+        (has_files || !blocks.is_empty()).then(|| DeltaBase {
             store: store.clone(),
             _pin: pin,
             unsketched: (0..blocks.len()).collect(),
@@ -91,7 +94,13 @@ impl DeltaBase {
             cursor: 0,
             content: Buffer::default(),
             current: None,
+            in_place: Buffer::default(),
         })
+    }
+
+    /// What the files hold at the place of the next block. Change it only while no block is due.
+    pub fn in_place(&mut self) -> &mut Buffer {
+        &mut self.in_place
     }
 
     /// The stream has an unchanged block, which need not be searched. Returns the position that
@@ -112,7 +121,7 @@ impl DeltaBase {
         }
         let part = |chunk: &Chunk| RecipePart { bytes: chunk.bytes.into(), source: None };
         let mut parts: Vec<RecipePart> = chunks.iter().map(part).collect();
-        for position in self.resembling(chunks) {
+        for position in [IN_PLACE].into_iter().chain(self.resembling(chunks)) {
             let mut offsets = BTreeMap::new();
             let mut offset = 0;
             for chunk in self.chunks_of(position) {
@@ -187,6 +196,9 @@ impl DeltaBase {
     }
 
     fn read(&mut self, position: usize) -> Option<&[u8]> {
+        if position == IN_PLACE {
+            return Some(&self.in_place);
+        }
         if self.current != Some(position) {
             let is_read = self.store.read_if_intact(self.blocks.get(position)?, &mut self.content);
             self.current = is_read.then_some(position);

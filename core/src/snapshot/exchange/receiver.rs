@@ -9,6 +9,7 @@ use super::framed_stream::{broken, FramedStream};
 use super::message::{
     Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX, OFFER_BLOCKS_MAX,
 };
+use crate::os::memory::Buffer;
 use crate::snapshot::block::Block;
 use crate::snapshot::builder::{not_stored, SnapshotBuilder};
 use crate::snapshot::compression::decompress;
@@ -65,11 +66,13 @@ fn receive(
     if let Some(manifest) = store.complete(&begin.point) {
         return Ok((begin, manifest));
     }
+    let builder = SnapshotBuilder::begin(store.clone(), begin.point.clone(), true)?;
+    let has_files = builder.has_earlier_files();
     let receiver = SnapshotReceiver {
-        base: DeltaBase::of(store, begin.point.group_id),
+        base: DeltaBase::of(store, begin.point.group_id, has_files),
         hint: None,
-        wants_all: store.has_no_blocks(),
-        builder: SnapshotBuilder::begin(store.clone(), begin.point.clone(), true)?,
+        wants_all: store.has_no_blocks() && !has_files,
+        builder,
         bytes_max,
         progress,
         due: VecDeque::new(),
@@ -166,8 +169,13 @@ impl<P: FnMut(u64)> SnapshotReceiver<P> {
                 Err(error) if error.code == Code::Corrupted => return Err(broken(&error.message)),
                 added => added?,
             };
-            // A stream may contain the same block several times.
-            if self.wants_all || !is_here && requested.insert(block.hash) {
+            let is_wanted = if self.builder.has_files() {
+                !self.reuse(is_here)?
+            } else {
+                // A stream may contain the same block several times.
+                !is_here && requested.insert(block.hash)
+            };
+            if self.wants_all || is_wanted {
                 wanted |= 1 << position;
                 let has_base = self.base.is_some() && !self.wants_all;
                 changed |= u64::from(has_base) << position;
@@ -183,6 +191,18 @@ impl<P: FnMut(u64)> SnapshotReceiver<P> {
             self.made_progress();
         }
         Ok(Want { blocks: wanted, changed })
+    }
+
+    /// Returns whether this node had the block that was offered last, and has placed it. The place
+    /// of a block is known only when all earlier ones have arrived. They have if the sender is an
+    /// on-disk state machine, which offers one at a time.
+    fn reuse(&mut self, is_stored: bool) -> Result<bool> {
+        if self.wants_all || !self.due.is_empty() {
+            return Ok(false);
+        }
+        let mut own = Buffer::default();
+        let content = self.base.as_mut().map_or(&mut own, DeltaBase::in_place);
+        self.builder.reuse(is_stored, content).map_err(not_stored)
     }
 
     /// Determines which chunks of the changed blocks this node lacks.

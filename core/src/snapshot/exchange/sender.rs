@@ -101,6 +101,10 @@ fn unreadable(error: Error) -> Error {
 
 fn check_stored(begin: &Begin, reader: &BlockReader) -> Result<()> {
     let manifest = reader.manifest();
+    if manifest.files.is_some() {
+        let message = format!("snapshot {} belongs to a state machine", manifest.point.snapshot);
+        return Err(Error::rejected(Code::Corrupted, message));
+    }
     if manifest.point != begin.point {
         let message = format!("snapshot {} is announced as another one", manifest.point.snapshot);
         return Err(Error::rejected(Code::InvalidArgument, message));

@@ -30,6 +30,8 @@ use crate::types::message::PeerIdentity;
 use crate::types::storage::Storage;
 use crate::wire::frame::HEADER_BYTES;
 
+mod files;
+
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 const ACCEPT_ALL: TransferMessage<'_> =
