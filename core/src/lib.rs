@@ -67,6 +67,7 @@ pub use types::client::ClientRole;
 pub use types::connector::Connector;
 pub use types::error::{Code, Error, ErrorKind, Leader, Outcome, Result};
 pub use types::event::GroupEvent;
+pub use types::file_system_adaptor::{FileMode, FileSystemAdaptor};
 pub use types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
 pub use types::message::Completion;
 pub use types::problem::{Problem, ProblemKind, Severity};

@@ -8,11 +8,13 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+mod adapted;
 mod direct;
 pub mod file_system;
 pub mod memory;
 mod overlay;
 
+pub(crate) use adapted::AdaptedDisk;
 pub use direct::{DirectWriter, BLOCK_BYTES};
 pub use file_system::FileSystem;
 pub(crate) use file_system::{open_regular, sync_folder, sync_name};
@@ -70,6 +72,10 @@ pub trait Disk: Send + Sync + 'static {
     /// The names of the files and folders in a folder, sorted. A missing folder is an error of kind
     /// `NotFound`.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
+    /// Whether `list` ends the name of each folder with a `/`.
+    fn marks_folders(&self) -> bool {
+        false
+    }
     fn exists(&self, path: &Path) -> io::Result<bool>;
     /// Whether the last part of the path is a symbolic link.
     fn is_link(&self, _path: &Path) -> io::Result<bool> {
@@ -100,6 +106,17 @@ pub trait File: Send + Sync {
     /// Reads from `offset` until `buffer` is full or the file ends. Returns the number of bytes
     /// read, which is 0 at the end of the file.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
+    /// Replaces `content` with the whole file. Returns false if that has more than `bytes_max`.
+    fn read_all(&self, content: &mut Vec<u8>, bytes_max: usize) -> io::Result<bool> {
+        let length = self.len()?;
+        if length > bytes_max as u64 {
+            return Ok(false);
+        }
+        content.resize(length as usize, 0);
+        let read = self.read_at(content, 0)?;
+        content.truncate(read);
+        Ok(true)
+    }
     /// Writes all of `buffer` at `offset`.
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()>;
     /// Writes all of `buffer` at offset 0, starting write-back in small parts as it goes. Other
@@ -114,6 +131,10 @@ pub trait File: Send + Sync {
     /// Makes all content written so far durable (`fdatasync`). After an error, it is unknown how
     /// much of it is durable.
     fn sync(&self) -> io::Result<()>;
+    /// Closes the file now, if that can fail or must precede a rename. It is not used afterwards.
+    fn close(&self) -> io::Result<()> {
+        Ok(())
+    }
     /// Preallocates a range, so that writing to it needs no more space. Extends the file to
     /// cover the range. Fails with `Unsupported` if the file system cannot do that.
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()>;

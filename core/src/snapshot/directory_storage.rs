@@ -10,10 +10,11 @@ use super::block::{BlockHash, BLOCK_BYTES_MAX};
 use super::compression::unpack;
 use super::files::FILES;
 use super::store::FOLDERS;
-use crate::disk::{Disk, File, FileSystem, OpenMode};
+use crate::disk::{AdaptedDisk, Disk, File, FileSystem, OpenMode};
 use crate::os::lock::Mutex;
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
+use crate::types::file_system_adaptor::FileSystemAdaptor;
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
 /// The suffix of a file that is being written.
@@ -84,6 +85,25 @@ impl DirectoryStorage {
             Error::rejected(Code::InvalidArgument, message)
         })?;
         DirectoryStorage::open(Arc::new(FileSystem::new(path)), FREE_BYTES_MIN)
+    }
+
+    /// Experimental: a storage in the folder `root` of your own file system. Its files are the same
+    /// as with [`at`](DirectoryStorage::at). This call does not touch the folder, which must exist,
+    /// durably, when it is first used. The adaptor is dropped with the storage.
+    ///
+    /// **Errors**: `InvalidArgument` for an empty root; `Io` if the system has no random numbers.
+    pub fn on(adaptor: impl FileSystemAdaptor, root: &str) -> Result<DirectoryStorage> {
+        if root.is_empty() {
+            return Err(Error::rejected(Code::InvalidArgument, "the root of a storage is empty"));
+        }
+        // An adaptor need not create files exclusively, so each storage has numbers of its own.
+        #[expect(clippy::disallowed_methods, reason = "the simulator has no adaptor")]
+        let first_file = getrandom::u64().map_err(|error| {
+            Error::rejected(Code::Io, format!("the system has no random numbers: {error}"))
+        })?;
+        let disk = AdaptedDisk { adaptor: Arc::new(adaptor), root: root.to_string() };
+        let storage = DirectoryStorage::open(Arc::new(disk), 0)?;
+        Ok(DirectoryStorage { next_file: first_file.into(), ..storage })
     }
 
     /// Opens the storage at the root of `disk`. Several nodes and processes may use it
@@ -177,6 +197,7 @@ impl DirectoryStorage {
         self.on_disk("write", new, file.write_steadily(content))?;
         if !self.is_synced_later(path) {
             self.on_disk("sync", new, file.sync())?;
+            self.on_disk("close", new, file.close())?;
             return self.on_disk("rename", new, self.disk.rename(new, path));
         }
         // Hold the lock, so that a concurrent sync cannot give the block's final name to a file
@@ -244,18 +265,12 @@ impl DirectoryStorage {
     }
 
     fn read_file(&self, path: &Path, file: &dyn File, content: &mut Vec<u8>) -> Result<()> {
-        let length = self.on_disk("read", path, file.len())?;
-        if length > OBJECT_BYTES_MAX as u64 {
-            let message = format!(
-                "{} is damaged: it has {length} bytes, more than any object",
-                self.disk.display(path)
-            );
-            return Err(Error::rejected(Code::Corrupted, message));
+        if self.on_disk("read", path, file.read_all(content, OBJECT_BYTES_MAX))? {
+            return Ok(());
         }
-        content.resize(length as usize, 0);
-        let read = self.on_disk("read", path, file.read_at(content, 0))?;
-        content.truncate(read);
-        Ok(())
+        let path = self.disk.display(path);
+        let message = format!("{path} is damaged: it has more bytes than any object");
+        Err(Error::rejected(Code::Corrupted, message))
     }
 
     /// Returns whether the file existed.
@@ -365,6 +380,7 @@ impl Storage for DirectoryStorage {
         let path = Path::new(name);
         let Some(file) = self.open_object(path)? else { return Ok(false) };
         self.read_file(path, &*file, content)?;
+        self.on_disk("close", path, file.close())?;
         Ok(true)
     }
 
@@ -407,7 +423,9 @@ impl Storage for DirectoryStorage {
             }
             for name in listed {
                 let name = if folder.is_empty() { name } else { format!("{folder}/{name}") };
-                if self.is_folder(Path::new(&name))? {
+                if let Some(folder) = name.strip_suffix('/') {
+                    folders.push(folder.to_string());
+                } else if !self.disk.marks_folders() && self.is_folder(Path::new(&name))? {
                     folders.push(name);
                 } else if !name.ends_with(NEW) {
                     names.push(name.strip_suffix(UNSYNCED).map_or(name.clone(), str::to_string));

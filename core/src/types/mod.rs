@@ -9,6 +9,7 @@ pub mod client;
 pub mod connector;
 pub mod error;
 pub mod event;
+pub mod file_system_adaptor;
 pub mod ids;
 pub mod message;
 pub mod problem;
