@@ -1969,8 +1969,8 @@ int32_t libraft_list_backups(const struct libraft_storage *archive,
                              const struct libraft_call_options *how, struct libraft_call **call,
                              struct libraft_error **error);
 
-// Adds the name of an object that the storage has. `name` must begin with the prefix that `list`
-// was given. If this function fails, `list` fails too.
+// Adds the name of an object that the storage has. If `list` was given a prefix, `name` must begin
+// with it. If this function fails, `list` fails too.
 LIBRAFT_NODISCARD
 int32_t libraft_names_add(struct libraft_names *names, const char *name,
                           struct libraft_error **error);

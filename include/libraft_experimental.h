@@ -24,9 +24,10 @@
 //
 // EXTENSIONS
 //
-//   libraft_checkpoint_store_open   keeps the older part of the log in the program's own database
-//   libraft_connector_open          opens connections through a proxy, a tunnel or a shared port
-//   libraft_node_accept             takes the other end of such a connection
+//   libraft_checkpoint_store_open      keeps the older part of the log in the program's database
+//   libraft_storage_open_file_system   keeps snapshots or backups on the program's file system
+//   libraft_connector_open             opens connections through a proxy, a tunnel or a shared port
+//   libraft_node_accept                takes the other end of such a connection
 //
 // A forked child can open a node if it or its parent uses a checkpoint store.
 //
@@ -45,6 +46,11 @@
 #define LIBRAFT_EXPERIMENTAL_H
 
 #include "libraft.h"
+
+// Opens an existing file, to read it from its start.
+#define LIBRAFT_FILE_READ 0
+// Creates an empty file, to write it. No file has this name yet.
+#define LIBRAFT_FILE_CREATE 1
 
 // The catalog of a cluster, on one node: see THE CATALOG.
 typedef struct libraft_catalog libraft_catalog;
@@ -285,6 +291,94 @@ typedef struct libraft_stopped_node {
   size_t groups_count;
 } libraft_stopped_node;
 
+// Opens a file, and sets `*file` to any value that identifies it. `mode` is one of
+// LIBRAFT_FILE_.... After LIBRAFT_OK, `close` follows exactly once, whatever else fails. After any
+// other result it does not.
+typedef int32_t (*libraft_file_open_callback)(void *user_data, libraft_request *request,
+                                              const char *path, int32_t mode, void **file);
+
+// Reads the next bytes into `buffer`, and sets `*count`. That may be less than `capacity`, which
+// is 1 MiB, but is 0 only at the end of the file.
+typedef int32_t (*libraft_file_read_callback)(void *user_data, libraft_request *request, void *file,
+                                              void *buffer, size_t capacity, size_t *count);
+
+// Appends at least one byte from the start of `data`, and sets `*count` to how many. `data` is all
+// that the file still lacks, at most 16 MiB.
+typedef int32_t (*libraft_file_write_callback)(void *user_data, libraft_request *request,
+                                               void *file, const void *data, size_t data_len,
+                                               size_t *count);
+
+// Syncs or closes an open file: see libraft_file_system_adaptor.
+typedef int32_t (*libraft_file_callback)(void *user_data, libraft_request *request, void *file);
+
+// Renames a closed file within its folder, and replaces `to` if that exists. It must be atomic:
+// for readers, and after a power cut, `to` is either what it was or the new file.
+typedef int32_t (*libraft_file_rename_callback)(void *user_data, libraft_request *request,
+                                                const char *from, const char *to);
+
+// Calls libraft_names_add for each name directly in `folder`, in any order, except `.` and `..`.
+// A name is given without its folder, and that of a folder ends with `/`. Fail rather than leave
+// out a name that existed throughout the call.
+typedef int32_t (*libraft_folder_list_callback)(void *user_data, libraft_request *request,
+                                                const char *folder, libraft_names *names);
+
+// Acts on the file or the folder at `path`: see libraft_file_system_adaptor.
+typedef int32_t (*libraft_path_callback)(void *user_data, libraft_request *request,
+                                         const char *path);
+
+// A file system that the program implements, such as HDFS, an encrypting layer or RocksDB's Env: a
+// table of callbacks. libraft_storage_open_file_system makes a storage of it.
+//
+// To put an object, the library creates a temporary file, writes it from start to end, syncs it,
+// closes it, and renames it. To get one, it reads the file from start to end. It never seeks, nor
+// changes a file that was closed. Temporary names have a random number, so nodes can share a
+// folder without locks or exclusive creation. They end in `.new`. A crash may leave such files,
+// which can be deleted while the storage is not in use.
+//
+// Paths begin with the storage's root, have `/` between their parts, and are valid until the
+// callback returns. Once a callback has returned, all later ones must see its effect, on every
+// node that shares the folder.
+//
+// Threads and results are as for libraft_storage_callbacks, whose time limit is for all callbacks
+// of one put or get together. Callbacks overlap, also for one path. A file is opened, used and
+// closed on one thread.
+//
+// LIBRAFT_ERR_NOT_FOUND must mean that the path or its folder does not exist, and never that it
+// cannot be reached: the library acts on what is missing. It does not know the free space, so
+// return LIBRAFT_ERR_NO_SPACE, after which it removes expendable objects.
+typedef struct libraft_file_system_adaptor {
+  size_t struct_size;
+  void *user_data;
+  // Runs after the last callback, when all files are closed.
+  libraft_destroy_callback destroy;
+  // Required.
+  libraft_file_open_callback open;
+  // Required.
+  libraft_file_read_callback read;
+  // Required.
+  libraft_file_write_callback write;
+  // Required. Makes the content and the length of a written file survive a power cut. Only
+  // `close` follows, so that may do it instead.
+  libraft_file_callback sync;
+  // Required. Releases a file, also if it fails. An error fails the put or the get.
+  libraft_file_callback close;
+  // Required.
+  libraft_file_rename_callback rename;
+  // Required.
+  libraft_folder_list_callback list;
+  // Required. If there is no such file, it may succeed or return LIBRAFT_ERR_NOT_FOUND.
+  libraft_path_callback delete_file;
+  // Creates a folder, and succeeds if it exists. If its parent is missing, it may create that
+  // too, or return LIBRAFT_ERR_NOT_FOUND. NULL if `open` needs no folders.
+  libraft_path_callback create_folder;
+  // Makes the names directly in a folder survive a power cut: those that were created, renamed
+  // or deleted. NULL only if such changes are durable when their callbacks return.
+  libraft_path_callback sync_folder;
+  // Deletes a folder only if it is empty: another node may just have put a file there. Errors
+  // are ignored. If NULL, removed backups leave empty folders.
+  libraft_path_callback delete_folder;
+} libraft_file_system_adaptor;
+
 #ifdef __cplusplus
 extern "C" {
 #endif // __cplusplus
@@ -474,6 +568,14 @@ int32_t libraft_stopped_plan(const char *const *inventories, size_t inventories_
 // line for each damaged part.
 LIBRAFT_NODISCARD
 int32_t libraft_stopped_verify(const libraft_node_options *options, libraft_error **error);
+
+// Creates a storage for snapshots or backups in the folder `root` of the program's file system.
+// The folder must exist, durably, when the storage is first used. Its files are those of
+// libraft_storage_open_directory. This function calls no callback but `destroy`, if it fails.
+LIBRAFT_NODISCARD
+int32_t libraft_storage_open_file_system(const struct libraft_file_system_adaptor *adaptor,
+                                         const char *root, libraft_storage **storage,
+                                         libraft_error **error);
 
 #ifdef __cplusplus
 }  // extern "C"

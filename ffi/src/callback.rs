@@ -45,6 +45,12 @@ pub fn refuse_to_block(what: &str) -> Result<()> {
     Ok(())
 }
 
+/// Checks a table. Each required callback is given as whether it is set, and its name.
+pub fn check_required(table: &str, callbacks: &[(bool, &str)]) -> Result<()> {
+    let Some((_, name)) = callbacks.iter().find(|(is_set, _)| !is_set) else { return Ok(()) };
+    Err(Error::rejected(Code::InvalidArgument, format!("{table} needs the callback {name}")))
+}
+
 /// A pointer that belongs to the program. The library never dereferences it.
 #[derive(Clone, Copy)]
 pub struct UserPointer(pub *mut c_void);

@@ -6,6 +6,7 @@
 #include "../libraft.hpp"
 #include "catalog.hpp"
 #include "extensions.hpp"
+#include "file_system.hpp"
 #include "stopped.hpp"
 
 #endif

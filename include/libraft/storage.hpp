@@ -61,13 +61,30 @@ class Storage : public detail::Interface {
 
 namespace detail {
 
+/// Like `answer`, for a request that Storage::call_cancelled asks about.
+template <typename Body>
+std::int32_t answer_storage(libraft_request *request, Body body) noexcept {
+  libraft_request *const outer = std::exchange(storage_request, request);
+  const std::int32_t code = answer(request, Code::io, body);
+  storage_request = outer;
+  return code;
+}
+
+inline Result<void> add_names(const Result<std::vector<std::string>> &listed,
+                              libraft_names *names) {
+  if (!listed) {
+    return listed.error();
+  }
+  for (const std::string &name : *listed) {
+    (void)libraft_names_add(names, name.c_str(), nullptr);  // if it fails, so does the request
+  }
+  return {};
+}
+
 struct StorageCallbacks {
   template <typename Body>
   static std::int32_t serve(void *self, libraft_request *request, Body body) noexcept {
-    libraft_request *const outer = std::exchange(storage_request, request);
-    const auto code = answer(request, Code::io, [&] { return body(object_of<Storage>(self)); });
-    storage_request = outer;
-    return code;
+    return answer_storage(request, [&] { return body(object_of<Storage>(self)); });
   }
 
   static std::int32_t put(void *self, libraft_request *request, const char *name, const void *data,
@@ -99,16 +116,8 @@ struct StorageCallbacks {
 
   static std::int32_t list(void *self, libraft_request *request, const char *prefix,
                            libraft_names *names) noexcept {
-    return serve(self, request, [&](Storage &storage) -> Result<void> {
-      const Result<std::vector<std::string>> listed = storage.list(prefix);
-      if (!listed) {
-        return listed.error();
-      }
-      for (const std::string &name : *listed) {
-        (void)libraft_names_add(names, name.c_str(), nullptr);  // if it fails, so does the request
-      }
-      return {};
-    });
+    return serve(self, request,
+                 [&](Storage &storage) { return add_names(storage.list(prefix), names); });
   }
 
   static std::int32_t sync(void *self, libraft_request *request) noexcept {

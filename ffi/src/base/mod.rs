@@ -9,7 +9,7 @@ mod generated;
 mod group;
 mod log_hook;
 pub mod machine;
-mod names;
+pub mod names;
 pub mod node;
 mod options;
 mod query;

@@ -133,17 +133,13 @@ pub unsafe extern "C" fn libraft_storage_open(
 }
 
 fn check(callbacks: &libraft_storage_callbacks) -> Result<()> {
-    for (is_there, name) in [
+    let required = [
         (callbacks.put.is_some(), "put"),
         (callbacks.get.is_some(), "get"),
         (callbacks.remove.is_some(), "remove"),
         (callbacks.list.is_some(), "list"),
-    ] {
-        if !is_there {
-            return Err(boundary::invalid(format!("a storage needs the callback {name}")));
-        }
-    }
-    Ok(())
+    ];
+    callback::check_required("a storage", &required)
 }
 
 /// Opens a storage that keeps each object in a file below the directory `path`, which is created

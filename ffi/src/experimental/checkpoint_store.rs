@@ -14,7 +14,7 @@ use crate::base::request::libraft_request;
 use crate::base::storage::with_request;
 use crate::base::{libraft_extension, Extension};
 use crate::boundary::{self, Out};
-use crate::callback::OwnedUserData;
+use crate::callback::{self, OwnedUserData};
 use crate::handle;
 
 /// Receives the result of the callback `first`: see libraft_lookup_set. Valid during that call.
@@ -147,16 +147,12 @@ pub unsafe extern "C" fn libraft_checkpoint_store_open(
 }
 
 fn check(callbacks: &libraft_checkpoint_callbacks) -> Result<()> {
-    for (is_there, name) in [
+    let required = [
         (callbacks.first.is_some(), "first"),
         (callbacks.write.is_some(), "write"),
         (callbacks.sync.is_some(), "sync"),
-    ] {
-        if !is_there {
-            return Err(boundary::invalid(format!("a checkpoint store needs the callback {name}")));
-        }
-    }
-    Ok(())
+    ];
+    callback::check_required("a checkpoint store", &required)
 }
 
 /// Sets the key that the callback `first` has found, and its value. If this function fails, or is

@@ -1,9 +1,10 @@
-//! `libraft_experimental.h`: the catalog, the checkpoint store, supplied connections and stopped
-//! nodes.
+//! `libraft_experimental.h`: the catalog, the checkpoint store, supplied connections, file-system
+//! adaptors and stopped nodes.
 
 mod checkpoint_store;
 mod connector;
 mod factory;
+mod file_system;
 mod generated;
 mod stopped;
 
