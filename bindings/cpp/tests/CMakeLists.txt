@@ -32,6 +32,9 @@ if(LIBRAFT_TEST_LONG)
   add_test_program(cpp-memory long programs/memory.cpp)
   target_compile_options(cpp-memory PRIVATE -O2)
 
+  add_test_program(cpp-rocksdb-faults long programs/rocksdb_faults.cpp)
+  target_link_libraries(cpp-rocksdb-faults PRIVATE rocksdb)
+
   # The second run restores the state of the first. The third refuses a bad cluster key.
   add_executable(cpp-rocksdb "${PROJECT_SOURCE_DIR}/examples/cpp/snapshots_in_rocksdb.cpp")
   target_link_libraries(cpp-rocksdb PRIVATE ${library} rocksdb)
