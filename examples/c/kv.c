@@ -490,7 +490,7 @@ int main(int argc, char **argv)
     check("listen to events", libraft_group_set_event_callback(group, on_event, NULL, NULL, &error),
           &error);
 
-    start_server(clients, (struct service){LINE_BYTES_MAX, serve_line, NULL});
+    start_server(clients, (struct service){LINE_BYTES_MAX, serve_line});
     printf("kv: node %" PRIu64 " serves clients on %s\n", options.node_id, clients);
     wait_for_stop_signal();
     check("close the node", libraft_node_close(node, NULL, NULL, &error), &error);

@@ -57,8 +57,6 @@ static void *serve_client(void *context)
         free(answer);
     }
     free(line);
-    if (service.free_state)
-        service.free_state(client.state);
     fclose(client.in);
     sem_post(&free_slots);
     return NULL;

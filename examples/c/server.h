@@ -12,7 +12,6 @@
 struct client {
     FILE *in;     /* what follows the request's line, such as the bytes of a value */
     FILE *answer; /* buffered in memory, so that a slow client holds no lock or transaction */
-    void *state;  /* for the program's own use; NULL at first */
 };
 
 struct service {
@@ -21,8 +20,6 @@ struct service {
     /* Answers a line, which is not empty and has no line break. Returns 0, or -1 to close the
      * connection after the answer. */
     int (*serve)(struct client *client, char *line);
-    /* Frees a client's `state` when its connection has closed. May be NULL. */
-    void (*free_state)(void *state);
 };
 
 /* Sets the options from the command line and LIBRAFT_CLUSTER_KEY, and returns the value of

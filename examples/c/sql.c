@@ -35,6 +35,7 @@
  * may still take effect. Sorts, also that of CREATE INDEX, must fit into memory.
  *
  * You may read the file while the program runs: sqlite3 -readonly data-1/sql.db. Never write to it.
+ * While you have it open, the restore of a snapshot copies the database instead of renaming it.
  *
  * WHAT KEEPS THE DATABASES EQUAL. All processes run the same statements, so these must do the same
  * everywhere. `now` is the time at which the client sent the request, in UTC; random() depends only
@@ -50,9 +51,12 @@
 #include <ctype.h>
 #include <err.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <libraft.h>
 #include <limits.h>
+#include <pthread.h>
+#include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,11 +76,14 @@ enum {
     BUSY_TIMEOUT_MS = 10000,
     CHECKPOINT_FRAMES = 1000,
     LOG_FRAMES_MAX = 16000, /* 64 MiB */
-    TRUNCATE_WAIT_MS = 2000
+    TRUNCATE_WAIT_MS = 2000,
+    RESTORE_WAIT_S = 2
 };
 
 static char directory[PATH_MAX - 32], database[PATH_MAX];
 static libraft_group *group;
+/* A client's read shares this lock. A restore takes it to replace the database file. */
+static pthread_rwlock_t file_lock = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
 
 /* ---------------------------------------------------------------- running SQL */
 
@@ -491,7 +498,7 @@ static int read_index(sqlite3 *db, uint64_t *index)
     return found;
 }
 
-static int32_t open_machine(void *context, libraft_request *request)
+static int open_writer(void)
 {
     static const struct {
         const char *name;
@@ -505,13 +512,8 @@ static int32_t open_machine(void *context, libraft_request *request)
                      {"fts3_tokenizer", 2, sql_refused},
                      {"sqlite_version", 0, sql_refused},
                      {"sqlite_source_id", 0, sql_refused}};
-    static sqlite3_vfs vfs;
-    vfs = *sqlite3_vfs_find(NULL);
-    vfs.zName = "entry-time";
-    vfs.xCurrentTimeInt64 = get_entry_time;
-    sqlite3_vfs_register(&vfs, 0);
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
-    int code = sqlite3_open_v2(database, &writer, flags, vfs.zName);
+    int code = sqlite3_open_v2(database, &writer, flags, "entry-time");
     sqlite3_busy_timeout(writer, BUSY_TIMEOUT_MS);
     sqlite3_extended_result_codes(writer, 1);
     sqlite3_wal_hook(writer, checkpoint, NULL);
@@ -529,6 +531,38 @@ static int32_t open_machine(void *context, libraft_request *request)
     sqlite3_set_authorizer(writer, authorize, &is_own);
     sqlite3_db_config(writer, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
     sqlite3_limit(writer, SQLITE_LIMIT_LENGTH, VALUE_BYTES_MAX);
+    return code;
+}
+
+/* A descriptor of the database, for `rename_received`. It stays open as long as that is the file's
+ * name: to close any descriptor of a file releases SQLite's locks on it. */
+static int database_descriptor;
+
+/* The path of a file in the folder that a restore fills, or of that folder for "". */
+static char *in_received(char path[PATH_MAX], const char *name)
+{
+    snprintf(path, PATH_MAX, "%s/received/%s", directory, name);
+    return path;
+}
+
+static void remove_received(void)
+{
+    static const char *const names[] = {"sql.db", "sql.db-wal", "sql.db-shm", ""};
+    char path[PATH_MAX];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        remove(in_received(path, names[i]));
+}
+
+static int32_t open_machine(void *context, libraft_request *request)
+{
+    static sqlite3_vfs vfs;
+    vfs = *sqlite3_vfs_find(NULL);
+    vfs.zName = "entry-time";
+    vfs.xCurrentTimeInt64 = get_entry_time;
+    sqlite3_vfs_register(&vfs, 0);
+    remove_received(); /* a crash may have interrupted a restore */
+    database_descriptor = open(database, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int code = open_writer();
     uint64_t index = 0;
     /* After a crash of the process alone, the database has more than what is durable. */
     if (code == SQLITE_OK && read_index(writer, &index) && sync_log(context, request) == LIBRAFT_OK)
@@ -580,12 +614,15 @@ static int32_t prepare_snapshot(void *context, libraft_request *request)
     return LIBRAFT_ERR_SAVE_FAILED;
 }
 
-/* This reads through SQLite's own descriptor: to close another one of the same file would release
- * SQLite's locks. */
-static int32_t send_file(libraft_snapshot_writer *out, sqlite3_file *file, sqlite3_int64 bytes)
+/* Writes one file of a folder: its kind, its name and its length, and then its content. */
+static int32_t send_file(libraft_snapshot_writer *out, const char *name, sqlite3_file *file,
+                         sqlite3_int64 bytes)
 {
-    char *buffer = allocated(malloc(COPY_BYTES));
-    int32_t code = LIBRAFT_OK;
+    unsigned char *buffer = allocated(malloc(COPY_BYTES));
+    size_t head = (size_t)sprintf((char *)buffer, "\2%c%c%s", (int)strlen(name), 0, name);
+    for (int shift = 0; shift < 64; shift += 8)
+        buffer[head++] = (unsigned char)(bytes >> shift);
+    int32_t code = libraft_snapshot_writer_write(out, buffer, head, NULL);
     for (sqlite3_int64 at = 0; at < bytes && code == LIBRAFT_OK; at += COPY_BYTES) {
         int length = bytes - at < COPY_BYTES ? (int)(bytes - at) : COPY_BYTES;
         code = file->pMethods->xRead(file, buffer, length, at) == SQLITE_OK
@@ -596,7 +633,9 @@ static int32_t send_file(libraft_snapshot_writer *out, sqlite3_file *file, sqlit
     return code;
 }
 
-/* This runs while more entries are applied. */
+/* This runs while more entries are applied. It writes the bytes of a folder itself, as
+ * docs/internals/formats.md describes them, and reads through SQLite's own descriptors.
+ * libraft_snapshot_writer_write_folder would need a copy of the files, which change meanwhile. */
 static int32_t save_snapshot(void *context, libraft_request *request, void *snapshot,
                              libraft_snapshot_writer *out)
 {
@@ -604,87 +643,114 @@ static int32_t save_snapshot(void *context, libraft_request *request, void *snap
     struct view *view = snapshot;
     sqlite3_file *file = NULL, *log = NULL;
     sqlite3_int64 bytes = 0;
-    char sizes[64];
     sqlite3_file_control(view->db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
     sqlite3_file_control(view->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &log);
     if (file->pMethods->xFileSize(file, &bytes) != SQLITE_OK)
         return LIBRAFT_ERR_IO;
-    int length = snprintf(sizes, sizeof sizes, "%lld %lld\n", bytes, view->log_bytes);
-    int32_t code = libraft_snapshot_writer_write(out, sizes, (size_t)length, NULL);
+    int32_t code = libraft_snapshot_writer_write(out, "lrfold\0\1", 8, NULL);
     if (code == LIBRAFT_OK)
-        code = send_file(out, file, bytes);
-    return code == LIBRAFT_OK ? send_file(out, log, view->log_bytes) : code;
+        code = send_file(out, "sql.db", file, bytes);
+    if (code == LIBRAFT_OK)
+        code = send_file(out, "sql.db-wal", log, view->log_bytes);
+    return code == LIBRAFT_OK ? libraft_snapshot_writer_write(out, "\0", 1, NULL) : code;
 }
 
-/* Lets stdio read a snapshot, see fopencookie(3). */
-static ssize_t read_snapshot(void *reader, char *buffer, size_t capacity)
+static int sync_directory(void)
 {
-    size_t length = 0;
-    int32_t code = libraft_snapshot_reader_read(reader, buffer, capacity, &length, NULL);
-    return code == LIBRAFT_OK ? (ssize_t)length : -1;
-}
-
-/* Copies the next bytes of a snapshot to a file. */
-static int receive(FILE *in, const char *path, long long bytes)
-{
-    char buffer[1 << 16];
-    FILE *out = fopen(path, "w");
-    while (out && bytes > 0) {
-        size_t wanted = bytes < (long long)sizeof buffer ? (size_t)bytes : sizeof buffer;
-        size_t length = fread(buffer, 1, wanted, in);
-        if (length == 0 || fwrite(buffer, 1, length, out) != length)
-            break;
-        bytes -= (long long)length;
-    }
-    return out && fclose(out) == 0 && bytes == 0;
-}
-
-/* Replaces the whole database in one transaction. So a crash leaves the old state or the new one,
- * and concurrent readers are not disturbed. */
-static int replace_database(const char *received, uint64_t index)
-{
-    sqlite3 *source = NULL;
-    char set_index[96];
-    snprintf(set_index, sizeof set_index, "UPDATE libraft_applied SET entry = %" PRIu64, index);
-    int code = sqlite3_open_v2(received, &source, SQLITE_OPEN_READWRITE, NULL);
-    if (code == SQLITE_OK)
-        code = sqlite3_exec(source, set_index, NULL, NULL, NULL);
-    sqlite3_backup *copy =
-        code == SQLITE_OK ? sqlite3_backup_init(writer, "main", source, "main") : NULL;
-    if (copy) {
-        sqlite3_backup_step(copy, -1);
-        code = sqlite3_backup_finish(copy);
-    } else if (code == SQLITE_OK) {
-        code = sqlite3_errcode(writer);
-    }
-    sqlite3_close(source);
+    int folder = open(directory, O_RDONLY | O_CLOEXEC);
+    int code = fsync(folder) == 0 ? SQLITE_OK : SQLITE_IOERR;
+    close(folder);
     return code;
 }
 
+/* Gives the received file the name of the database, whose connections are closed. Returns
+ * SQLITE_BUSY if anything else has the old file open, since that would go on reading it. */
+static int rename_received(const char *received)
+{
+    char log[PATH_MAX];
+    struct stat old;
+    snprintf(log, sizeof log, "%s/sql.db-wal", directory);
+    /* The last connection has moved the write-ahead log into the file, and deleted it. It must not
+     * return after a power cut, because SQLite would apply it to the new file. */
+    if (access(log, F_OK) == 0 || fstat(database_descriptor, &old) != 0 ||
+        chmod(received, old.st_mode) != 0)
+        return SQLITE_BUSY;
+    if (sync_directory() != SQLITE_OK)
+        return SQLITE_IOERR;
+    /* Linux grants a lease only on a file that nothing else has open. An open() then waits, and
+     * sends a signal: SIGURG is ignored, but the default would end this process. */
+    if (fcntl(database_descriptor, F_SETSIG, SIGURG) != 0 ||
+        fcntl(database_descriptor, F_SETLEASE, F_WRLCK) != 0)
+        return SQLITE_BUSY;
+    int code = rename(received, database) == 0 ? sync_directory() : SQLITE_IOERR;
+    /* A process that waits has found the old file. With two bytes, it gets an error. */
+    if (code == SQLITE_OK && ftruncate(database_descriptor, 2) != 0)
+        code = SQLITE_IOERR;
+    close(database_descriptor);
+    database_descriptor = open(database, O_RDWR | O_CLOEXEC);
+    return code;
+}
+
+/* Like `rename_received`, once the reads of clients have ended. */
+static int switch_to(const char *received)
+{
+    struct timespec deadline;
+    clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += RESTORE_WAIT_S;
+    if (pthread_rwlock_timedwrlock(&file_lock, &deadline) != 0)
+        return SQLITE_BUSY;
+    sqlite3_close(writer);
+    int code = rename_received(received), reopened = open_writer();
+    pthread_rwlock_unlock(&file_lock);
+    return reopened == SQLITE_OK ? code : SQLITE_CANTOPEN;
+}
+
+/* Replaces the database in one transaction. That writes it twice more, but disturbs no reader. */
+static int copy_from(const char *received)
+{
+    sqlite3 *source = NULL;
+    sqlite3_open_v2(received, &source, SQLITE_OPEN_READWRITE, NULL);
+    sqlite3_backup *copy = sqlite3_backup_init(writer, "main", source, "main");
+    int code = copy ? sqlite3_backup_step(copy, -1) : SQLITE_ERROR;
+    sqlite3_backup_finish(copy);
+    sqlite3_close(source);
+    return code == SQLITE_DONE ? SQLITE_OK : code;
+}
+
+/* Moves the received write-ahead log into its database, durably, so that one file has the state. */
+static int merge_log(const char *received)
+{
+    sqlite3 *db = NULL;
+    int code = sqlite3_open_v2(received, &db, SQLITE_OPEN_READWRITE, NULL);
+    if (code == SQLITE_OK)
+        code = sqlite3_exec(db, "PRAGMA synchronous = FULL; PRAGMA wal_checkpoint(TRUNCATE)", NULL,
+                            NULL, NULL);
+    sqlite3_close(db);
+    return code;
+}
+
+/* A crash at any point leaves the old state or the new one, which includes its index. */
 static int32_t restore_snapshot(void *context, libraft_request *request,
                                 libraft_snapshot_reader *reader)
 {
-    char received[PATH_MAX], log[PATH_MAX];
-    long long bytes = 0, log_bytes = 0;
-    const libraft_snapshot_info *info = NULL;
-    snprintf(received, sizeof received, "%s/received.db", directory);
-    snprintf(log, sizeof log, "%s/received.db-wal", directory);
-    FILE *in = allocated(fopencookie(reader, "r", (cookie_io_functions_t){.read = read_snapshot}));
-    int32_t code = libraft_snapshot_reader_info(reader, &info, NULL);
-    int whole = fscanf(in, "%lld %lld", &bytes, &log_bytes) == 2 && getc(in) == '\n' &&
-                receive(in, received, bytes) && receive(in, log, log_bytes);
-    const char *message = strerror(errno);
-    int failure = SQLITE_IOERR;
-    if (whole && code == LIBRAFT_OK) {
-        failure = replace_database(received, info->index);
-        message = sqlite3_errstr(failure);
+    char path[PATH_MAX];
+    libraft_error *error = NULL;
+    if (libraft_snapshot_reader_read_folder(reader, in_received(path, ""), &error) != LIBRAFT_OK) {
+        explain(request, libraft_error_message(error));
+        libraft_error_free(error);
+        remove_received();
+        return LIBRAFT_ERR_RESTORE_FAILED;
     }
-    if (failure != SQLITE_OK)
-        explain(request, message);
-    fclose(in);
-    unlink(received);
-    unlink(log);
-    return failure == SQLITE_OK ? sync_log(context, request) : LIBRAFT_ERR_RESTORE_FAILED;
+    int code = merge_log(in_received(path, "sql.db"));
+    if (code == SQLITE_OK)
+        code = switch_to(path);
+    if (code == SQLITE_BUSY)
+        code = copy_from(path);
+    remove_received();
+    if (code == SQLITE_OK)
+        return sync_log(context, request);
+    explain(request, sqlite3_errstr(code));
+    return LIBRAFT_ERR_RESTORE_FAILED;
 }
 
 /* ---------------------------------------------------------------- the requests of clients */
@@ -708,27 +774,24 @@ static void propose(struct client *client, const char *request)
     free(entry);
 }
 
-/* Each client has a read-only connection to the database, which is its `state`. */
-static sqlite3 *reader_of(struct client *client)
+/* Each read has a connection of its own, so that none keeps a restore from replacing the file. */
+static int run_locally(const char *request, FILE *answer)
 {
-    sqlite3 *db = client->state;
-    if (!db) {
-        sqlite3_open_v2(database, &db, SQLITE_OPEN_READONLY, NULL);
-        sqlite3_busy_timeout(db, BUSY_TIMEOUT_MS);
-        sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
-        sqlite3_set_authorizer(db, authorize, NULL);
-    }
-    return client->state = db;
-}
-
-static void close_reader(void *db)
-{
+    sqlite3 *db = NULL;
+    pthread_rwlock_rdlock(&file_lock);
+    sqlite3_open_v2(database, &db, SQLITE_OPEN_READONLY, NULL);
+    sqlite3_busy_timeout(db, BUSY_TIMEOUT_MS);
+    sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
+    sqlite3_set_authorizer(db, authorize, NULL);
+    int code = run(db, request, answer);
     sqlite3_close(db);
+    pthread_rwlock_unlock(&file_lock);
+    return code;
 }
 
 static void serve_sql(struct client *client, const char *request)
 {
-    int code = run(reader_of(client), request, client->answer) & 0xff;
+    int code = run_locally(request, client->answer) & 0xff;
     if (code == SQLITE_OK) {
         fputs("ok\n", client->answer);
     } else if (code == SQLITE_READONLY || code == SQLITE_ERROR) {
@@ -869,7 +932,7 @@ int main(int argc, char **argv)
     check("start the group", libraft_group_start(node, &group_options, &machine, &group, &error),
           &error);
 
-    start_server(clients, (struct service){LINE_BYTES_MAX, serve_line, close_reader});
+    start_server(clients, (struct service){LINE_BYTES_MAX, serve_line});
     fprintf(stderr, "sql: node %" PRIu64 " serves clients on %s\n", options.node_id, clients);
     wait_for_stop_signal();
     check("close the node", libraft_node_close(node, NULL, NULL, &error), &error);

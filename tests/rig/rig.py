@@ -56,6 +56,26 @@ def work_folder(name: str) -> Iterator[Path]:
     shutil.rmtree(folder)
 
 
+def used_bytes(folder: Path, *skipped: str) -> int:
+    """The space of the files below `folder`, each counted once, without folders of these names."""
+    sizes = {}
+    for parent, folders, names in os.walk(folder):
+        folders[:] = set(folders) - set(skipped)
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                status = os.lstat(Path(parent, name))
+                sizes[status.st_ino] = status.st_blocks * 512
+    return sum(sizes.values())
+
+
+def killed_at(call: str, *paths: Path) -> list[str]:
+    """Put before a command, this kills it when it begins a system call on one of `paths`. `call`
+    is a regular expression for its name."""
+    options = [f"--trace=/^({call})$", f"--inject=/^({call})$:signal=KILL"]
+    options += [f"--trace-path={path}" for path in paths]
+    return ["strace", "-D", "-f", "-qqq", "-o", os.devnull, *options]
+
+
 def split_address(address: str) -> tuple[str, int]:
     """Converts HOST:PORT to the form that `socket` takes."""
     host, _, port = address.rpartition(":")
@@ -239,6 +259,16 @@ class Process:
             return wait_for(what, checked, pause_s=0.005)
         except TimeoutError as timeout:
             raise TimeoutError(f"{self.name}: {timeout}{self._tail()}") from None
+
+    def wait_until_killed(self) -> None:
+        """For a process that was started with `killed_at`."""
+        status = self._started().wait(TIMEOUT_S)
+        assert status == -signal.SIGKILL, f"{self.name} exited with {status}{self._tail()}"
+        self._child = None
+
+    def bytes_passed_to_write(self) -> int:
+        lines = Path(f"/proc/{self.pid}/io").read_text().splitlines()
+        return int(dict(line.split(": ") for line in lines)["wchar"])
 
     def check_alive(self) -> None:
         """Fails if the process has exited. The error quotes the end of its output."""

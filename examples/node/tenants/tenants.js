@@ -21,6 +21,7 @@
  *     sum TENANT                  the cents of all payments. Linearizable.
  */
 
+const { closeSync, fsyncSync, openSync, renameSync, rmSync } = require('node:fs');
 const fs = require('node:fs/promises');
 const path = require('node:path');
 const { createInterface } = require('node:readline');
@@ -29,33 +30,43 @@ const Database = require('better-sqlite3');
 const libraft = require('libraft');
 
 const CATALOG = 1;
+const FILE = 'ledger.db';
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS payments(name TEXT PRIMARY KEY, cents INTEGER NOT NULL);
   CREATE TABLE IF NOT EXISTS applied(id INTEGER PRIMARY KEY, entry INTEGER NOT NULL);
   INSERT OR IGNORE INTO applied VALUES (0, 0);
 `;
 
-/** The state machine of one tenant. Its folder holds nothing but the database. */
+/** The state machine of one tenant. Its folder holds the database, and snapshots in `scratch`. */
 class Ledger {
   kind = 'on-disk';
   #folder;
   #file;
+  #scratch;
   #database;
 
   constructor(folder) {
     this.#folder = folder;
-    this.#file = path.join(folder, 'ledger.db');
+    this.#file = path.join(folder, FILE);
+    this.#scratch = path.join(folder, 'scratch');
   }
 
   async open() {
-    await fs.mkdir(this.#folder, { recursive: true });
-    await syncFolder(path.dirname(this.#folder));
+    await fs.rm(this.#scratch, { recursive: true, force: true });
+    await fs.mkdir(this.#scratch, { recursive: true });
+    syncFolder(path.dirname(this.#folder));
+    this.#connect();
+    return this.#database.prepare('SELECT entry FROM applied').pluck().get();
+  }
+
+  #connect() {
     this.#database = new Database(this.#file);
+    // No other process may read the file, because a restore replaces it.
+    this.#database.pragma('locking_mode = EXCLUSIVE');
     // Commits need no sync: libraft applies again what a power failure has undone.
     this.#database.pragma('journal_mode = WAL');
     this.#database.pragma('synchronous = NORMAL');
     this.#database.exec(SCHEMA);
-    return this.#database.prepare('SELECT entry FROM applied').pluck().get();
   }
 
   apply(entries) {
@@ -67,28 +78,39 @@ class Ledger {
   }
 
   sync() {
-    const [{ busy }] = this.#database.pragma('wal_checkpoint(FULL)');
-    if (busy) throw new Error(`another process is using ${this.#file}`);
+    this.#database.pragma('wal_checkpoint(FULL)');
   }
 
-  // A copy in memory suits small databases. examples/c/sql.c saves a large one in place.
-  prepareSnapshot() {
-    return this.#database.serialize();
+  // A copy suits small databases. examples/c/sql.c saves a large one in place.
+  async prepareSnapshot() {
+    const copy = await fs.mkdtemp(path.join(this.#scratch, 'copy-'));
+    await this.#database.backup(path.join(copy, FILE)).catch((error) => {
+      this.releaseSnapshot(copy);
+      throw error;
+    });
+    return copy;
   }
 
   saveSnapshot(writable, copy) {
-    writable.write(copy);
+    return writable.writeFolder(copy);
+  }
+
+  releaseSnapshot(copy) {
+    rmSync(copy, { recursive: true, force: true });
   }
 
   async restoreSnapshot(readable) {
-    const received = `${this.#file}.new`;
-    await fs.writeFile(received, readable, { flush: true });
-    // Closing removes the write-ahead log, which must not meet the new file, even after a crash.
+    const received = path.join(this.#scratch, 'received');
+    await fs.rm(received, { recursive: true, force: true });
+    await readable.readFolder(received);
+    // This removes the write-ahead log, which must not meet the new file, even after a crash.
+    // Nothing is awaited from here on, so `sum` never finds the database closed.
+    this.#database.pragma('journal_mode = DELETE');
     this.#database.close();
-    await syncFolder(this.#folder);
-    await fs.rename(received, this.#file);
-    await syncFolder(this.#folder);
-    await this.open();
+    syncFolder(this.#folder);
+    renameSync(path.join(received, FILE), this.#file);
+    syncFolder(this.#folder);
+    this.#connect();
   }
 
   destroy() {
@@ -100,9 +122,13 @@ class Ledger {
   }
 }
 
-async function syncFolder(folder) {
-  const handle = await fs.open(folder);
-  await handle.sync().finally(() => handle.close());
+function syncFolder(folder) {
+  const descriptor = openSync(folder);
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 /** Gives the catalog a ledger for each group that it starts on this node. */
@@ -123,7 +149,7 @@ class Ledgers {
   async delete({ groupId }) {
     this.#running.delete(groupId);
     await fs.rm(path.join(this.#root, String(groupId)), { recursive: true, force: true });
-    await syncFolder(this.#root);
+    syncFolder(this.#root);
   }
 
   of(groupId) {

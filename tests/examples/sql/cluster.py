@@ -83,7 +83,7 @@ class Member(rig.Member):
 
     def content(self) -> tuple[int, str]:
         """The index of the last entry, and a hash of all tables but the one that has that index.
-        Its other indexes depend on which snapshots the member has restored."""
+        Members may differ in its other indexes."""
         database = self.database()
         database.execute("BEGIN")
         [[applied]] = database.execute("SELECT entry FROM libraft_applied")

@@ -282,7 +282,7 @@ class DatabaseFile:
                 yield new
                 new.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # `close` would ignore an error
             if not self._switch_to(received):
-                _log.info("%s is restored by a copy, because it cannot be replaced", self._path)
+                _log.info("%s may be open elsewhere, so its snapshot is copied", self._path)
                 self._copy_from(received)
         finally:
             self._remove_received()
