@@ -12,6 +12,7 @@ from rig import ROOT, TIMEOUT_S, Cluster, Member, Relay, wait_for  # noqa: E402
 WORK = ROOT / "target/rocksdb"
 PROGRAM = WORK / "kv_on_rocksdb"
 CLIENT = WORK / "rocksdb_client"
+FILES = WORK / "rocksdb_files"
 WARNINGS = "-Wall -Wextra -pedantic -Werror -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast".split()
 
 
@@ -137,7 +138,7 @@ def build(library: Path) -> None:
         link.unlink(missing_ok=True)
         link.symlink_to(library / name)
     flags = ["-std=c++17", *os.environ.get("CXXFLAGS", "-O1").split(), *WARNINGS, f"-I{ROOT}/include"]
-    for program, libraries in ((PROGRAM, ["-lrocksdb"]), (CLIENT, [])):
+    for program, libraries in ((PROGRAM, ["-lrocksdb"]), (CLIENT, []), (FILES, ["-lrocksdb"])):
         source = ROOT / f"examples/cpp/{program.name}.cpp"
         subprocess.run(["g++", *flags, source, "-o", program, shared, f"-Wl,-rpath,{WORK}/lib", "-pthread", *libraries], check=True)
 
