@@ -505,6 +505,8 @@
 #define LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED 208
 // Scheduled backups fail.
 #define LIBRAFT_PROBLEM_BACKUPS_FAIL 209
+// A member has no room for the snapshot that it needs from this node.
+#define LIBRAFT_PROBLEM_SNAPSHOT_REFUSED 210
 // The replica is out of service.
 #define LIBRAFT_PROBLEM_GROUP_FAILED 301
 // This replica was removed from the group.

@@ -208,6 +208,8 @@ enum class ProblemKind : std::int32_t {
   snapshot_not_stored = LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED,
   /// Scheduled backups fail.
   backups_fail = LIBRAFT_PROBLEM_BACKUPS_FAIL,
+  /// A member has no room for the snapshot that it needs from this node.
+  snapshot_refused = LIBRAFT_PROBLEM_SNAPSHOT_REFUSED,
   /// The replica is out of service.
   group_failed = LIBRAFT_PROBLEM_GROUP_FAILED,
   /// This replica was removed from the group.

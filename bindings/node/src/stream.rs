@@ -53,7 +53,7 @@ pub fn save(host: &Arc<Host>, mut writer: Box<dyn SnapshotWriter>, view: Value, 
     start(host, "saveSnapshot", arguments, reply, move |Step { bytes, folder }| {
         writer.write_all(&bytes).map_err(failed("write"))?;
         if let Some(path) = folder {
-            write_folder(&mut writer, Path::new(&path))
+            write_folder(&mut *writer, Path::new(&path))
                 .map_err(failed(&format!("write the folder {path} to")))?;
         }
         Ok(Value::Nothing)

@@ -55,6 +55,11 @@ impl NativeWriter {
         py.detached(|| self.writer.lock().feature_level()).unwrap_or(0)
     }
 
+    /// Says that a folder follows, whose files have these lengths.
+    fn announce_files(&self, py: Python<'_>, lengths: Vec<u64>) -> PyResult<()> {
+        py.detached(|| self.writer.lock().announce_files(&lengths)).map_err(raised)
+    }
+
     /// Whether the snapshot was cancelled.
     fn cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
@@ -63,7 +68,7 @@ impl NativeWriter {
     /// Writes all files and folders in a folder.
     fn write_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder: PathBuf = read(folder, "path")?;
-        py.detached(|| folder::write_folder(&mut *self.writer.lock(), &folder)).map_err(raised)
+        py.detached(|| folder::write_folder(&mut **self.writer.lock(), &folder)).map_err(raised)
     }
 }
 

@@ -84,6 +84,10 @@ impl SnapshotWriter for Cancellable<Box<dyn SnapshotWriter>> {
         self.stream.is_comparison()
     }
 
+    fn announce_files(&mut self, lengths: &[u64]) -> io::Result<()> {
+        self.stream()?.announce_files(lengths)
+    }
+
     fn feature_level(&self) -> Option<u64> {
         self.feature_level.or_else(|| self.stream.feature_level())
     }

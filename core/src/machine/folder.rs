@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::SnapshotReader;
+use super::{SnapshotReader, SnapshotWriter};
 use crate::diagnostics::printable::printable;
 use crate::disk::sync_folder;
 use crate::os::file::{private_folders, private_options, RESERVED_CHARACTERS};
@@ -29,10 +29,28 @@ const COPY_BYTES: usize = 256 << 10;
 ///
 /// **Errors**: those of the disk and of `writer`; `Unsupported` for what is neither a file nor a
 /// folder, such as a symbolic link, and for a name that is not Unicode.
-pub fn write_folder(writer: &mut (impl Write + ?Sized), folder: &Path) -> io::Result<()> {
+pub fn write_folder(writer: &mut (impl SnapshotWriter + ?Sized), folder: &Path) -> io::Result<()> {
+    writer.announce_files(&at(folder, "list", file_lengths(folder))?)?;
     writer.write_all(MAGIC)?;
     write_entries(writer, folder, "", &mut vec![0; COPY_BYTES])?;
     writer.write_all(&[END])
+}
+
+fn file_lengths(folder: &Path) -> io::Result<Vec<u64>> {
+    let mut lengths = Vec::new();
+    let mut folders = vec![folder.to_path_buf()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let metadata = entry.metadata()?;
+            if metadata.is_dir() {
+                folders.push(entry.path());
+            } else {
+                lengths.push(metadata.len());
+            }
+        }
+    }
+    Ok(lengths)
 }
 
 fn write_entries(
@@ -381,7 +399,7 @@ mod tests {
     fn what_is_neither_file_nor_folder_is_refused_by_name() {
         let root = scratch("link");
         std::os::unix::fs::symlink("/etc/passwd", root.join("link")).unwrap();
-        let error = write_folder(&mut io::sink(), &root).unwrap_err();
+        let error = write_folder(&mut Vec::new(), &root).unwrap_err();
         assert!(error.to_string().contains("link is neither a file nor a folder"), "{error}");
         fs::remove_dir_all(root).unwrap();
     }

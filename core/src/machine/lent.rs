@@ -67,6 +67,11 @@ impl<W: SnapshotWriter> SnapshotWriter for Lent<W> {
     fn is_comparison(&self) -> bool {
         self.0.lock().as_ref().is_some_and(W::is_comparison)
     }
+
+    fn announce_files(&mut self, lengths: &[u64]) -> io::Result<()> {
+        // The write that follows reports a late call.
+        self.change(|writer| writer.announce_files(lengths)).unwrap_or(Ok(()))
+    }
 }
 
 impl<R: Read> Read for Lent<R> {

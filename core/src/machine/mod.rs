@@ -25,7 +25,7 @@
 
 use std::cell::Cell;
 use std::fmt;
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::Arc;
 
 pub use crate::types::message::AppliedEntry;
@@ -274,6 +274,13 @@ pub trait SnapshotWriter: Write + Send {
     #[doc(hidden)]
     fn feature_level(&self) -> Option<u64> {
         None
+    }
+
+    /// Says that a folder follows, whose files have these lengths in bytes. Fails if its receiver
+    /// has no room for them.
+    #[doc(hidden)]
+    fn announce_files(&mut self, _lengths: &[u64]) -> io::Result<()> {
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@ use super::block::BlockSizes;
 use super::files::FileSetReader;
 use super::io_error;
 use super::manifest::Manifest;
+use super::room::SnapshotSize;
 use super::store::SnapshotPin;
 use crate::os::memory::Buffer;
 use crate::replica::StoredKeys;
@@ -149,6 +150,10 @@ impl BlockReader {
 
     pub(super) fn block_sizes(&self) -> BlockSizes {
         self.pin.store().block_sizes()
+    }
+
+    pub(super) fn size(&self) -> SnapshotSize {
+        self.pin.store().size_of(&self.manifest().blocks)
     }
 
     /// Seeks to the block at this position.

@@ -29,6 +29,8 @@ struct BlockEntry {
     state: BlockState,
     /// The length of the block; 0 if it is not known yet.
     bytes: u32,
+    /// The length that compression leaves of it; 0 if it is not known.
+    compressed_bytes: u32,
     /// The table's `damage_count` when the block was last stored or verified.
     trusted_at: u64,
 }
@@ -47,6 +49,10 @@ pub(super) enum BlockState {
 }
 
 impl BlockEntry {
+    fn new(state: BlockState) -> BlockEntry {
+        BlockEntry { uses: 0, state, bytes: 0, compressed_bytes: 0, trusted_at: 0 }
+    }
+
     fn state_at(&self, damage_count: u64) -> BlockState {
         match self.state {
             BlockState::Stored if self.trusted_at < damage_count => BlockState::Found,
@@ -80,7 +86,7 @@ impl BlockTable {
     pub(super) fn found(&mut self, hash: BlockHash) {
         let is_trusted = is_on(Bug::TrustBlocksFoundAtTheStart);
         let state = if is_trusted { BlockState::Stored } else { BlockState::Found };
-        let new = BlockEntry { uses: 0, state, bytes: 0, trusted_at: 0 };
+        let new = BlockEntry::new(state);
         if self.blocks.entry(hash).or_insert(new).uses == 0 {
             self.unused.insert(hash);
         }
@@ -107,7 +113,7 @@ impl BlockTable {
 
     /// Adds a reference to a block. The block is kept until every reference is released.
     pub(super) fn add_use(&mut self, hash: BlockHash) {
-        let new = BlockEntry { uses: 0, state: BlockState::Missing, bytes: 0, trusted_at: 0 };
+        let new = BlockEntry::new(BlockState::Missing);
         self.blocks.entry(hash).or_insert(new).uses += 1;
         self.unused.remove(&hash);
     }
@@ -120,6 +126,16 @@ impl BlockTable {
             entry.bytes = block.bytes;
         }
         (entry.bytes == block.bytes).then_some(entry.state_at(self.damage_count))
+    }
+
+    pub(super) fn compressed_bytes(&self, hash: &BlockHash) -> u32 {
+        self.blocks.get(hash).map_or(0, |entry| entry.compressed_bytes)
+    }
+
+    pub(super) fn set_compressed_bytes(&mut self, hash: &BlockHash, bytes: usize) {
+        if let Some(entry) = self.blocks.get_mut(hash) {
+            entry.compressed_bytes = bytes as u32;
+        }
     }
 
     pub(super) fn release(&mut self, hashes: &[BlockHash]) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::block::{Block, BlockHash};
 use super::files::FileSetWriter;
 use super::manifest::{Manifest, SnapshotPoint, BLOCKS_MAX};
+use super::room::SnapshotSize;
 use super::store::SnapshotStore;
 use super::writer::BlockSink;
 use crate::deliberate::{is_on, Bug};
@@ -28,6 +29,8 @@ pub struct SnapshotBuilder {
     files: Option<FileSetWriter>,
     /// For each block that `files` has taken, whether it is placed, and so is no object.
     is_placed: Vec<bool>,
+    /// The least room that it needs: what it has stored or tried to, and what was announced.
+    needed_bytes: u64,
     /// The number of failed syncs when the snapshot began.
     failed_syncs: u64,
     is_finished: bool,
@@ -55,6 +58,7 @@ impl SnapshotBuilder {
             stream_bytes: 0,
             files: None,
             is_placed: Vec::new(),
+            needed_bytes: 0,
             failed_syncs,
             is_finished: false,
         };
@@ -73,6 +77,35 @@ impl SnapshotBuilder {
     /// For a snapshot that has no membership to tell the level of its group.
     pub(crate) fn set_feature_level(&mut self, feature_level: u32) {
         self.compresses = self.store.compresses_at(feature_level);
+    }
+
+    /// Checks that a received snapshot fits, before its blocks arrive.
+    ///
+    /// **Errors**: `NoSpace`, with the bytes needed and free; any error from the storage.
+    pub(crate) fn check_room(&mut self, size: &SnapshotSize) -> Result<()> {
+        let SnapshotPoint { group_id, index, .. } = self.point;
+        let missing_bytes = || match &self.files {
+            Some(files) => size.file_bytes.saturating_sub(files.held_bytes()),
+            None => self.store.missing_bytes(size, self.compresses),
+        };
+        if let Err(error) = self.store.with_room(|| self.store.check_room(missing_bytes())) {
+            self.needed_bytes = self.needed_bytes.saturating_add(missing_bytes());
+            self.on_no_space();
+            return Err(error);
+        }
+        // The mark may have been discarded with the interrupted transfers.
+        if !self.store.registry().is_marked(group_id) {
+            self.store.put_mark(group_id, index)?;
+        }
+        Ok(())
+    }
+
+    fn on_no_space(&mut self) {
+        // The log may need the space too.
+        self.keeps_blocks = false;
+        if self.is_received {
+            self.store.shared.needs.lock().insert(self.point.group_id, self.needed_bytes);
+        }
     }
 
     /// The length of the stream so far in bytes.
@@ -128,12 +161,19 @@ impl SnapshotBuilder {
 
     fn store_block(&mut self, hash: &BlockHash, content: &[u8], is_in_place: bool) -> Result<()> {
         let put = match self.place(hash, content, is_in_place) {
-            Ok(false) => self.store.put_block(hash, content, self.compresses),
-            placed => placed.map(drop),
+            Ok(false) => {
+                self.store.put_block(hash, content, self.compresses, &mut self.needed_bytes)
+            }
+            placed => {
+                // It may have taken the place of bytes that were there.
+                if !self.has_earlier_files() {
+                    self.needed_bytes += content.len() as u64;
+                }
+                placed.map(drop)
+            }
         };
         if put.as_ref().is_err_and(|error| error.code == Code::NoSpace) {
-            // The log may need the space too.
-            self.keeps_blocks = false;
+            self.on_no_space();
         } else if put.as_ref().is_err_and(|error| error.code == Code::Io) {
             // A storage may report the failure again at its next sync, which is not to be that of a
             // later snapshot.

@@ -26,6 +26,7 @@ mod invariants;
 pub mod manifest;
 mod opening;
 mod registry;
+mod room;
 mod running_calls;
 pub mod store;
 pub mod writer;
@@ -41,6 +42,7 @@ pub use exchange::{
 };
 pub use files::FileSetDisk;
 pub use manifest::{Manifest, SnapshotPoint, StatePoint};
+pub(crate) use room::SnapshotSize;
 pub(crate) use store::MANIFESTS;
 pub use store::{SnapshotPin, SnapshotStore};
 pub(crate) use writer::StoreWriter;

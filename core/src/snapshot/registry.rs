@@ -584,6 +584,10 @@ impl SnapshotRegistry {
         self.partial_of(group_id, index);
     }
 
+    pub(super) fn is_marked(&self, group_id: GroupId) -> bool {
+        self.marks.contains(&group_id)
+    }
+
     /// Keeps the blocks of a partly received snapshot, so that they need not be sent again. Takes
     /// over the writer's references to them.
     pub(super) fn keep_partial(

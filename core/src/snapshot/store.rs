@@ -8,6 +8,7 @@
 //! this replica's state. After a crash before that point, the log still continues from the older
 //! snapshot, so that one must not be deleted earlier.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -59,6 +60,8 @@ pub(super) struct SharedStore {
     has_new_damage: AtomicBool,
     has_compression: AtomicBool,
     pub(super) collector: OnceLock<Collector>,
+    /// The least that the last received snapshot of a group needed, if it did not fit.
+    pub(super) needs: Mutex<BTreeMap<GroupId, u64>>,
     wait_fn: OnceLock<WaitFn>,
 }
 
@@ -85,6 +88,7 @@ impl SnapshotStore {
             has_new_damage: Default::default(),
             has_compression: Default::default(),
             collector: Default::default(),
+            needs: Default::default(),
             wait_fn: Default::default(),
         };
         SnapshotStore { shared: Arc::new(shared) }
@@ -330,12 +334,13 @@ impl SnapshotStore {
     }
 
     /// Stores a block that is in use. If there is no space, discards the blocks of
-    /// interrupted transfers.
+    /// interrupted transfers. Adds the length of the object to `put_bytes`, also if that fails.
     pub(super) fn put_block(
         &self,
         hash: &BlockHash,
         content: &[u8],
         compresses: bool,
+        put_bytes: &mut u64,
     ) -> Result<()> {
         let mut registry = self.registry();
         self.shared.invariants.assert(registry.blocks.is_used(hash), "only a used block is put");
@@ -347,7 +352,12 @@ impl SnapshotStore {
         let failed_syncs = registry.blocks.failed_syncs();
         drop(registry);
         let frame = if compresses { compress(content) } else { None };
-        self.put(&block_name(hash), frame.as_deref().map_or(content, Vec::as_slice))?;
+        let object = frame.as_deref().map_or(content, Vec::as_slice);
+        *put_bytes += object.len() as u64;
+        self.put(&block_name(hash), object)?;
+        if compresses {
+            self.registry().blocks.set_compressed_bytes(hash, object.len());
+        }
         self.registry().blocks.stored(*hash, failed_syncs);
         Ok(())
     }
@@ -390,13 +400,18 @@ impl SnapshotStore {
         self.shared.invariants.assert(is_used, "a block is in use while it is read");
         content.grow_to(block.bytes as usize);
         let name = block_name(&block.hash);
-        let what = if !self.storage().get(&name, content)? {
+        let is_found = self.storage().get(&name, content)?;
+        let object_bytes = content.len();
+        let what = if !is_found {
             self.registry().blocks.failed(block.hash);
             "is missing"
         } else if unpack(content, &block.hash, block.bytes) && content.len() == block.bytes as usize
             || is_on(Bug::ReadDamagedBlocks)
         {
             self.registry().blocks.verified(block.hash);
+            if object_bytes < content.len() {
+                self.registry().blocks.set_compressed_bytes(&block.hash, object_bytes);
+            }
             return Ok(());
         } else {
             self.registry().blocks.damaged(block.hash);

@@ -17,6 +17,11 @@ pub trait BlockSink {
     /// Consumes the next block. Not called again after an error.
     fn take(&mut self, content: &[u8]) -> Result<()>;
 
+    /// See [`SnapshotWriter::announce_files`].
+    fn announce_files(&mut self, _lengths: &[u64]) -> Result<()> {
+        Ok(())
+    }
+
     /// Input has arrived, but has not completed a block.
     fn on_buffered(&mut self) -> Result<()> {
         Ok(())
@@ -110,7 +115,14 @@ impl<S> BlockWriter<S> {
     }
 }
 
-impl<S: BlockSink + Send> SnapshotWriter for BlockWriter<S> {}
+impl<S: BlockSink + Send> SnapshotWriter for BlockWriter<S> {
+    fn announce_files(&mut self, lengths: &[u64]) -> io::Result<()> {
+        if self.failure.is_none() {
+            self.failure = self.sink.announce_files(lengths).err();
+        }
+        self.failure.as_ref().map_or(Ok(()), |failure| Err(io_error(failure)))
+    }
+}
 
 impl<S: BlockSink> Write for BlockWriter<S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

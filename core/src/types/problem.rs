@@ -174,6 +174,10 @@ table! {
             one interval of the repair."]
         #[runbook = "backups-fail"]
         #[severity(Warning)] BackupsFail = 209,
+        /// A member has no room for the snapshot that it needs from this node.
+        #[advice = "Free space on that member."]
+        #[runbook = "disk-is-full"]
+        #[severity(Warning)] SnapshotRefused = 210,
 
         // 3xx: a replica's place in its group.
         /// The replica is out of service.

@@ -487,6 +487,9 @@ pub const LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED: i32 = 208;
 /// Scheduled backups fail.
 pub const LIBRAFT_PROBLEM_BACKUPS_FAIL: i32 = 209;
 
+/// A member has no room for the snapshot that it needs from this node.
+pub const LIBRAFT_PROBLEM_SNAPSHOT_REFUSED: i32 = 210;
+
 /// The replica is out of service.
 pub const LIBRAFT_PROBLEM_GROUP_FAILED: i32 = 301;
 

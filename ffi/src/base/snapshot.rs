@@ -67,7 +67,7 @@ pub unsafe extern "C" fn libraft_snapshot_writer_write_folder(
         boundary::call(error, || {
             let path = boundary::required_path(path, "path")?;
             let writer = handle::get(writer)?;
-            let written = folder::write_folder(&mut *writer.0.lock(), &path);
+            let written = folder::write_folder(&mut **writer.0.lock(), &path);
             written.map_err(|error| stream_error(error, "write a folder to the snapshot"))
         })
     }

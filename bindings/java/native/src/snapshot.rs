@@ -27,7 +27,7 @@ pub fn invoke(name: &str, mut given: Values) -> Result<Value> {
             writer.write_all(&given.read::<Bytes>("bytes")?)
         }
         ("Snapshot.write_folder", Stream::Writer(writer)) => {
-            write_folder(writer, &given.read::<PathBuf>("folder")?)
+            write_folder(&mut **writer, &given.read::<PathBuf>("folder")?)
         }
         ("Snapshot.is_comparison", Stream::Writer(writer)) => {
             return Ok(Value::Flag(writer.is_comparison()));

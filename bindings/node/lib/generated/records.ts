@@ -545,6 +545,7 @@ export interface CatalogGroup {
  * - `'snapshots-fail'`: This node cannot save or send snapshots.
  * - `'snapshot-not-stored'`: A snapshot from another member was not stored.
  * - `'backups-fail'`: Scheduled backups fail.
+ * - `'snapshot-refused'`: A member has no room for the snapshot that it needs from this node.
  * - `'group-failed'`: The replica is out of service.
  * - `'removed'`: This replica was removed from the group.
  * - `'group-not-running'`: This node is listed as a member, but the group does not run here.
@@ -613,6 +614,7 @@ export type ProblemKind =
   | 'snapshots-fail'
   | 'snapshot-not-stored'
   | 'backups-fail'
+  | 'snapshot-refused'
   | 'group-failed'
   | 'removed'
   | 'group-not-running'

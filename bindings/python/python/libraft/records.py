@@ -55,6 +55,8 @@ class ProblemKind(str, enum.Enum):
     """A snapshot from another member was not stored."""
     BACKUPS_FAIL = "backups_fail"
     """Scheduled backups fail."""
+    SNAPSHOT_REFUSED = "snapshot_refused"
+    """A member has no room for the snapshot that it needs from this node."""
     GROUP_FAILED = "group_failed"
     """The replica is out of service."""
     REMOVED = "removed"

@@ -112,6 +112,9 @@ class SnapshotWriter(_Stream):
     def _feature_level(self) -> int:
         return self._native.feature_level()
 
+    def _announce_files(self, lengths: list[int]) -> None:
+        self._native.announce_files(lengths)
+
     @property
     def cancelled(self) -> bool:
         """Whether the snapshot was cancelled: the group has stopped or the node is closing.

@@ -162,6 +162,9 @@ impl<C> Replica<C> {
             ReplicaEvent::StreamFailed { error } => {
                 self.snapshots.on_stream_failed(&self.cx, &error)
             }
+            ReplicaEvent::SnapshotRefused { to, error } => {
+                self.snapshots.on_refused(&self.cx, to, error)
+            }
             ReplicaEvent::Fetched { result } => self.on_fetched(result)?,
 
             // Connections.

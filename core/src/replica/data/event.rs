@@ -172,6 +172,11 @@ pub enum ReplicaEvent<C> {
     StreamFailed {
         error: Error,
     },
+    /// A member has no room for the snapshot that it was offered. `SnapshotSent` follows.
+    SnapshotRefused {
+        to: RaftId,
+        error: Error,
+    },
     /// The snapshot that is being taken has a job. Repeated at every tick while it does.
     SaveObserved {
         /// For how long neither the job nor the work that it waits for has made progress.

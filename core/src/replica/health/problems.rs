@@ -37,7 +37,7 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
-const OTHERS: [ProblemKind; 14] = [
+const OTHERS: [ProblemKind; 15] = [
     ProblemKind::Stopping,
     ProblemKind::NotAdded,
     ProblemKind::Fetching,
@@ -52,6 +52,7 @@ const OTHERS: [ProblemKind; 14] = [
     ProblemKind::Returning,
     ProblemKind::ProposalsWait,
     ProblemKind::InactiveSecondGroup,
+    ProblemKind::SnapshotRefused,
 ];
 
 /// While a replica has one of these, no proposal of its own completes soon.
@@ -67,6 +68,9 @@ const BLOCKING: [ProblemKind; 10] = [
     ProblemKind::Opening,
     ProblemKind::Lags,
 ];
+
+// Each kind has a bit in the key.
+const _: () = assert!(WARNINGS.len() + OTHERS.len() < u32::BITS as usize);
 
 /// The kinds that a replica can have, in the order in which it reports them.
 fn kinds() -> impl Iterator<Item = ProblemKind> {
@@ -280,6 +284,7 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
             ProblemKind::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             ProblemKind::SnapshotsFail => self.snapshots.warning().is_some(),
+            ProblemKind::SnapshotRefused => self.snapshots.full_recipients().next().is_some(),
             ProblemKind::SnapshotLost => self.snapshots.is_lost() && machine.has_state(),
             ProblemKind::Stopping => self.health.leader_transfer.is_stopping(),
             ProblemKind::NoLeader => !roster.hears_leader(),
@@ -376,6 +381,7 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::Unlinked => {
                 return links::describe_missing(roster, &self.cx.options.node.advertised_address)
             }
+            ProblemKind::SnapshotRefused => return self.describe_full_recipient(),
             ProblemKind::LogUnreadable if cause.is_none() => {
                 let detail = if self.health.sample.does_read_hang {
                     "reads of the log hang or keep failing"
@@ -396,6 +402,16 @@ impl<C> Diagnosis<'_, C> {
             _ => cause,
         };
         kind.with(detail.unwrap_or_default())
+    }
+
+    fn describe_full_recipient(&self) -> Problem {
+        let kind = ProblemKind::SnapshotRefused;
+        let Some((member, error)) = self.snapshots.full_recipients().next() else {
+            return kind.with("");
+        };
+        let node_id = self.members.node_of(member);
+        let name = node_id.map_or(String::new(), |node_id| format!("node {node_id}: "));
+        kind.with(format!("{name}{}", error.message)).of_node(node_id)
     }
 
     fn seconds_since(&self, then: Tick) -> f64 {

@@ -273,6 +273,15 @@ impl<C> Snapshots<C> {
         self.refused = Some((index, error.clone()));
     }
 
+    pub fn on_refused(&mut self, cx: &Context<C>, to: RaftId, error: Error) {
+        self.transfers.on_refused(to, error, cx.now());
+    }
+
+    /// The members that have lately had no room for this replica's snapshot, and what they said.
+    pub fn full_recipients(&self) -> impl Iterator<Item = (RaftId, &Error)> {
+        self.transfers.full_recipients()
+    }
+
     pub fn on_stream_failed(&mut self, cx: &Context<C>, error: &Error) {
         self.transfers.on_stream_failed(&cx.clock, error);
     }

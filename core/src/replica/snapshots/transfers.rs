@@ -18,6 +18,8 @@ pub struct TransferTracker {
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     delays: BTreeMap<RaftId, RetryDelay>,
     stream_failures: Option<StreamFailures>,
+    /// When each member last had no room for the snapshot, and what it said.
+    refusals: BTreeMap<RaftId, (Tick, Error)>,
 }
 
 #[derive(Default)]
@@ -43,7 +45,7 @@ impl TransferTracker {
     }
 
     pub fn is_idle(&self) -> bool {
-        self.sending.is_empty() && self.stream_failures.is_none()
+        self.sending.is_empty() && self.stream_failures.is_none() && self.refusals.is_empty()
     }
 
     pub fn is_sending_to(&self, member: RaftId) -> bool {
@@ -63,6 +65,14 @@ impl TransferTracker {
 
     pub fn warning(&self) -> Option<&Error> {
         self.stream_failures.as_ref()?.warning.as_ref()
+    }
+
+    pub fn on_refused(&mut self, member: RaftId, error: Error, now: Tick) {
+        self.refusals.insert(member, (now, error));
+    }
+
+    pub fn full_recipients(&self) -> impl Iterator<Item = (RaftId, &Error)> {
+        self.refusals.iter().map(|(member, (_, error))| (*member, error))
     }
 
     /// Whether the last transfer to a member has failed. True once for each failure.
@@ -98,6 +108,7 @@ impl TransferTracker {
             return;
         }
         self.delays.remove(&to);
+        self.refusals.remove(&to);
         self.stream_failures = None;
         if cx.has_on_disk_machine() {
             // The member rejects entries until its replica has processed the snapshot. Those
@@ -125,6 +136,7 @@ impl TransferTracker {
     /// warning.
     pub fn expire_stream_failures(&mut self, clock: &Clock) {
         let is_old = |at| clock.since(at) > clock.elections(2 * RETRY_ELECTIONS);
+        self.refusals.retain(|_, (at, _)| !is_old(*at));
         let has_expired = self.stream_failures.as_ref().is_some_and(|it| is_old(it.last_at));
         if has_expired && self.sending.is_empty() {
             self.stream_failures = None;

@@ -12,7 +12,7 @@ use crate::os::memory::Buffer;
 use crate::replica::{restored_snapshot_id, Fetch, Fetched, InitialState, Membership};
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::supervisor::catch_panic;
-use crate::snapshot::SnapshotPoint;
+use crate::snapshot::{SnapshotPoint, SnapshotSize};
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
 
@@ -181,6 +181,8 @@ impl<'a> Archives<'a> {
             }
             let mut builder = store.begin_received(point)?;
             builder.set_feature_level(membership.feature_level);
+            let blocks = manifest.snapshot.blocks.clone();
+            builder.check_room(&SnapshotSize { blocks, ..SnapshotSize::default() })?;
             let mut content = Buffer::default();
             for block in manifest.snapshot.blocks.iter() {
                 let Some(left_bytes) = bytes_max.checked_sub(block.bytes.into()) else { break };

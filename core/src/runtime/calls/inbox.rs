@@ -211,6 +211,11 @@ pub(crate) enum MachineAnswer {
     },
     /// The state could not be sent to a peer, for a cause on this node.
     StreamFailed(Error),
+    /// A member has no room for the snapshot.
+    SnapshotRefused {
+        to: RaftId,
+        error: Error,
+    },
     StreamPreparing,
     StreamPrepared,
     SnapshotSent {
@@ -237,6 +242,7 @@ impl MachineAnswer {
             | MachineAnswer::SnapshotDamaged { .. }
             | MachineAnswer::SnapshotUnsendable { .. }
             | MachineAnswer::StreamFailed(_)
+            | MachineAnswer::SnapshotRefused { .. }
             | MachineAnswer::StreamPreparing
             | MachineAnswer::StreamPrepared
             | MachineAnswer::SnapshotSent { .. } => false,

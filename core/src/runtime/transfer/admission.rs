@@ -4,13 +4,17 @@
 //! Snapshots that fit only one by one would keep evicting each other, and one that does not fit at
 //! all would be sent again and again. So they take turns for a while, and a group that keeps
 //! failing is refused, which costs its sender little. Both end early if space is freed.
+//!
+//! A snapshot that did not fit has also shown the least that it needs. It is refused until there is
+//! that much room, or until the state has had time to shrink.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crate::os::lock::Mutex;
+use crate::snapshot::Begin;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::GroupId;
+use crate::types::ids::{GroupId, Uuid};
 
 /// After a lack of space, transfers take turns for at least this long.
 const TURNS_MIN: Duration = Duration::from_secs(5);
@@ -40,6 +44,18 @@ struct AdmissionState {
     /// While this lasts, transfers run one at a time.
     serial_period: Option<Restriction>,
     backoffs: BTreeMap<GroupId, Box<GroupBackoff>>,
+    needs: BTreeMap<GroupId, KnownNeed>,
+}
+
+struct KnownNeed {
+    /// `None` for the stream of an on-disk state machine, which has a new id each time.
+    snapshot: Option<Uuid>,
+    bytes: u64,
+    until: Instant,
+}
+
+fn stored_snapshot(begin: &Begin) -> Option<Uuid> {
+    (begin.stream_bytes > 0).then_some(begin.point.snapshot)
 }
 
 #[derive(Clone, Copy)]
@@ -74,6 +90,19 @@ pub(super) struct TransferPermit<'a> {
 }
 
 impl ReceiveAdmission {
+    pub(super) fn note_need(&self, begin: &Begin, bytes: u64, now: Instant) {
+        let need = KnownNeed { snapshot: stored_snapshot(begin), bytes, until: now + PAUSE_MAX };
+        self.0.lock().needs.insert(begin.point.group_id, need);
+    }
+
+    /// The least room that this snapshot is known to need.
+    pub(super) fn needed_bytes(&self, begin: &Begin, now: Instant) -> u64 {
+        let mut state = self.0.lock();
+        state.needs.retain(|_, need| now < need.until);
+        let need = state.needs.get(&begin.point.group_id);
+        need.filter(|need| need.snapshot == stored_snapshot(begin)).map_or(0, |need| need.bytes)
+    }
+
     /// **Errors**: `NoSpace` during the group's pause.
     pub(super) fn admit(
         &self,
@@ -113,6 +142,8 @@ impl TransferPermit<'_> {
     pub(super) fn end(self, failure: Option<&Error>, bytes: u64, space_sample: SpaceSample) {
         let mut state = self.admission.0.lock();
         let now = space_sample.now;
+        // What it has stored may count towards the next attempt.
+        state.needs.remove(&self.group_id);
         let Some(error) = failure else { return drop(state.backoffs.remove(&self.group_id)) };
         if error.code != Code::NoSpace {
             return;

@@ -17,7 +17,8 @@
 //! 4. That reads `Begin`, and answers `Refused` if the replica could not use the snapshot. It
 //!    replaces an older transfer (`registry.rs`), waits or refuses if disk space has run out
 //!    before (`admission.rs`), and may save the old state, so that only the difference is sent
-//!    (`reuse.rs`). Then it answers `Accept`.
+//!    (`reuse.rs`). Then it answers `Accept`. It still refuses if the sender's `Size` shows that
+//!    the snapshot does not fit (`snapshot/room.rs`).
 //! 5. The sender offers the hashes of its blocks, and sends those that the receiver lacks.
 //!    `snapshot/exchange/` has these messages. After `End`, the receiver makes the snapshot
 //!    durable, and answers `Done`.

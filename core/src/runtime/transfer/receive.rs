@@ -43,7 +43,7 @@ pub fn receive(
         error.code,
         Code::NoSpace | Code::Io | Code::PermissionDenied | Code::ResourceExhausted
     );
-    if !is_local || transferred.is_none() {
+    if !is_local || transferred.is_none() && error.code != Code::NoSpace {
         return;
     }
     if let Some(TransferSubject { group, begin }) = progress.subject() {
@@ -72,6 +72,8 @@ fn receive_over(
         check_usable(node_id, &group, peer, begin)?;
         let replaced = transfers.replace_incoming(progress, group.clone(), begin)?;
         await_end(transfers, &replaced, progress)?;
+        let needed_bytes = transfers.admission.needed_bytes(begin, transfers.system.now());
+        transfers.store.check_room(needed_bytes)?;
         let permit = transfers.admission.admit(group_id, transfers.space_sample())?;
         await_turn(transfers, held_permit.insert(permit), progress)?;
         reuses_state = group.options.snapshot_reuse_state;
@@ -99,6 +101,12 @@ fn receive_over(
             let _ = transfers.store.collect();
         }
         held_permit.end(result.as_ref().err(), received_bytes, transfers.space_sample());
+    }
+    if let Some(TransferSubject { begin, .. }) = progress.subject() {
+        let needed_bytes = transfers.store.take_need(begin.point.group_id);
+        if let (Some(bytes), Err(Error { code: Code::NoSpace, .. })) = (needed_bytes, &result) {
+            transfers.admission.note_need(begin, bytes, transfers.system.now());
+        }
     }
     let (begin, manifest) = result?;
     let Some(group) = transfers.groups.get(begin.point.group_id) else {

@@ -159,8 +159,14 @@ impl SendJob {
         }
         if let Err(error) = &result {
             // A failure of the connection or the receiver is not blamed on this replica.
-            if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted) {
-                let answer = MachineAnswer::StreamFailed(error.clone());
+            let answer = match error.code {
+                Code::SaveFailed | Code::Panicked | Code::ResourceExhausted => {
+                    Some(MachineAnswer::StreamFailed(error.clone()))
+                }
+                Code::NoSpace => Some(MachineAnswer::SnapshotRefused { to, error: error.clone() }),
+                _ => None,
+            };
+            if let Some(answer) = answer {
                 let _ =
                     self.transfers.inbox.command(LoopCommand::Machine { key: self.key, answer });
             }

@@ -8,12 +8,13 @@ use super::framed_stream::broken;
 use crate::diagnostics::printable::printable;
 use crate::snapshot::block::{Block, BLOCK_BYTES_MAX, CHUNK_BYTES};
 use crate::snapshot::manifest::{
-    decode_blocks, encode_blocks, SnapshotPoint, MEMBERSHIP_BYTES_MAX,
+    decode_blocks, encode_blocks, SnapshotPoint, BLOCKS_MAX, MEMBERSHIP_BYTES_MAX,
 };
+use crate::snapshot::room::SnapshotSize;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
 
-/// The maximum length in bytes of any message except Data and Chunks.
+/// The maximum length in bytes of any message except Data, Chunks and Size.
 pub(super) const CONTROL_BYTES_MAX: usize = MEMBERSHIP_BYTES_MAX + 256;
 
 // The chunks of an Offer fit into one message.
@@ -21,6 +22,8 @@ const _: () = assert!(
     OFFER_BLOCKS_MAX * (1 + 2 * BLOCK_BYTES_MAX / CHUNK_BYTES) as usize * Chunk::ENCODED_BYTES
         < DATA_BYTES_MAX
 );
+// So do the names and lengths of a Size.
+const _: () = assert!(BLOCKS_MAX * (36 + 4) + 100 < DATA_BYTES_MAX);
 /// The maximum number of blocks in one Offer.
 pub(super) const OFFER_BLOCKS_MAX: usize = 64;
 const REASON_BYTES_MAX: usize = 1024;
@@ -36,6 +39,19 @@ pub struct Begin {
     pub point: SnapshotPoint,
     /// The length of the stream; 0 if it is not known yet.
     pub stream_bytes: u64,
+}
+
+/// What the receiver asks of the sender. 1.0.0-rc.1 knows only the first field.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(super) struct Accept {
+    /// It has no blocks, and answers no offer.
+    #[prost(bool, tag = "1")]
+    pub(super) wants_all: bool,
+    #[prost(bool, tag = "2")]
+    pub(super) reads_compressed: bool,
+    /// It may lack the room, and answers a Size.
+    #[prost(bool, tag = "3")]
+    pub(super) wants_size: bool,
 }
 
 /// One bit for each block of an offer, lowest first.
@@ -68,12 +84,8 @@ impl Want {
 #[derive(Debug)]
 pub(super) enum TransferMessage<'a> {
     Begin(Begin),
-    Accept {
-        /// The receiver has no blocks, and answers no offer.
-        wants_all: bool,
-        /// It takes Data that is compressed. 1.0.0-rc.1 does not.
-        reads_compressed: bool,
-    },
+    Accept(Accept),
+    Size(SnapshotSize),
     Offer(Vec<Block>),
     Want(Want),
     /// The chunks of all changed blocks of the offer, in order.
@@ -102,6 +114,7 @@ const REFUSED: u8 = 7;
 const ACCEPT: u8 = 8;
 const WANT_CHUNKS: u8 = 9;
 const CHUNKS: u8 = 10;
+const SIZE: u8 = 11;
 
 /// The maximum length of a Data message in bytes, including its 9-byte header.
 pub(super) const DATA_BYTES_MAX: usize = 9 + BLOCK_BYTES_MAX as usize;
@@ -139,11 +152,13 @@ struct WireOffer {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct WireAccept {
-    #[prost(bool, tag = "1")]
-    wants_all: bool,
-    #[prost(bool, tag = "2")]
-    reads_compressed: bool,
+struct WireSize {
+    #[prost(bytes = "bytes", tag = "1")]
+    blocks: Bytes,
+    #[prost(fixed32, repeated, tag = "2")]
+    compressed_bytes: Vec<u32>,
+    #[prost(uint64, tag = "3")]
+    file_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -182,8 +197,12 @@ impl TransferMessage<'_> {
             TransferMessage::Offer(blocks) => {
                 (OFFER, WireOffer { blocks: encode_blocks(blocks) }.encode_to_vec())
             }
-            &TransferMessage::Accept { wants_all, reads_compressed } => {
-                (ACCEPT, WireAccept { wants_all, reads_compressed }.encode_to_vec())
+            TransferMessage::Accept(accept) => (ACCEPT, accept.encode_to_vec()),
+            TransferMessage::Size(size) => {
+                let blocks = encode_blocks(&size.blocks);
+                let compressed_bytes = size.compressed_bytes.clone();
+                let file_bytes = size.file_bytes;
+                (SIZE, WireSize { blocks, compressed_bytes, file_bytes }.encode_to_vec())
             }
             TransferMessage::Want(want) => (WANT, want.encode_to_vec()),
             TransferMessage::Chunks(chunks) => {
@@ -270,9 +289,11 @@ fn decode(body: &[u8]) -> Option<TransferMessage<'_>> {
             let offer = WireOffer::decode(rest).ok()?;
             TransferMessage::Offer(decode_blocks(&offer.blocks, OFFER_BLOCKS_MAX)?)
         }
-        ACCEPT => {
-            let WireAccept { wants_all, reads_compressed } = WireAccept::decode(rest).ok()?;
-            TransferMessage::Accept { wants_all, reads_compressed }
+        ACCEPT => TransferMessage::Accept(Accept::decode(rest).ok()?),
+        SIZE => {
+            let WireSize { blocks, compressed_bytes, file_bytes } = WireSize::decode(rest).ok()?;
+            let blocks = decode_blocks(&blocks, BLOCKS_MAX)?.into();
+            TransferMessage::Size(SnapshotSize { blocks, compressed_bytes, file_bytes })
         }
         WANT => TransferMessage::Want(Want::decode(rest).ok()?),
         CHUNKS => {

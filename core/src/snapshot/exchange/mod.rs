@@ -5,6 +5,8 @@
 //! sender                              receiver
 //! Begin  (which snapshot)         ->
 //!                                 <-  Accept (it can use it; perhaps: it wants all blocks)
+//! Size   (what it will take)      ->      if the receiver may lack the room; also before a folder
+//!                                 <-  Accept
 //! Offer  (names of blocks)        ->
 //!                                 <-  Want (which of them), unless it wants all
 //! Chunks (hashes of their parts)  ->      only if the receiver has blocks to compare with

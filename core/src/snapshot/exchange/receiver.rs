@@ -7,7 +7,8 @@ use super::base::{DeltaBase, Recipe};
 use super::chunks::{Chunk, ChunkBits};
 use super::framed_stream::{broken, FramedStream};
 use super::message::{
-    Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX, OFFER_BLOCKS_MAX,
+    Accept, Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX,
+    OFFER_BLOCKS_MAX,
 };
 use crate::os::memory::Buffer;
 use crate::snapshot::block::Block;
@@ -30,8 +31,8 @@ use crate::types::error::{Code, Error, Result};
 /// of stream bytes that this node has.
 ///
 /// **Threads**: blocks until the transfer ends.
-/// **Memory**: three blocks, two more with compression, 36 bytes for each block of the snapshot, and up to 1 KiB for each of
-/// the [`DeltaBase`].
+/// **Memory**: three blocks, two more with compression, 36 bytes for each block of the snapshot,
+/// and up to 1 KiB for each of the [`DeltaBase`].
 /// **Errors**: those of [`FramedStream`]; the error of `accept`; the peer's reason if it aborted;
 /// `TooLarge`; `NoSpace`, `Io` and other errors from the store.
 pub fn receive_snapshot(
@@ -80,9 +81,12 @@ fn receive(
         offered: 0,
         digest: BlocksDigest::default(),
     };
-    let accept = TransferMessage::Accept { wants_all: receiver.wants_all, reads_compressed: true };
-    framed.send(&accept.encode(), &[])?;
-    let manifest = receiver.run(framed)?;
+    let may_not_fit = |room_bytes| begin.stream_bytes == 0 || begin.stream_bytes > room_bytes;
+    let wants_size = store.room_bytes().is_some_and(may_not_fit);
+    let accept = Accept { wants_all: receiver.wants_all, reads_compressed: true, wants_size };
+    let accept = TransferMessage::Accept(accept).encode();
+    framed.send(&accept, &[])?;
+    let manifest = receiver.run(framed, &accept)?;
     Ok((begin, manifest))
 }
 
@@ -121,9 +125,13 @@ enum WantedChunks {
 }
 
 impl<P: FnMut(u64)> SnapshotReceiver<P> {
-    fn run(mut self, framed: &mut FramedStream) -> Result<Arc<Manifest>> {
+    fn run(mut self, framed: &mut FramedStream, accept: &[u8]) -> Result<Arc<Manifest>> {
         loop {
             match TransferMessage::decode(framed.receive(DATA_BYTES_MAX)?)? {
+                TransferMessage::Size(size) => {
+                    self.builder.check_room(&size).map_err(not_stored)?;
+                    framed.send(accept, &[])?;
+                }
                 TransferMessage::Offer(blocks) => {
                     let want = self.take_offer(&blocks)?;
                     if !self.wants_all {

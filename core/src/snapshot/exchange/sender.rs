@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::chunks::{self, Chunk, ChunkBits};
 use super::framed_stream::{broken, FramedStream};
 use super::message::{
-    Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, OFFER_BLOCKS_MAX,
+    Accept, Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, OFFER_BLOCKS_MAX,
 };
 use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
@@ -13,7 +13,9 @@ use crate::os::memory::Buffer;
 use crate::snapshot::block::{Block, BlockSizes};
 use crate::snapshot::block_reader::BlockReader;
 use crate::snapshot::compression::compress;
+use crate::snapshot::files::placed_bytes;
 use crate::snapshot::manifest::BLOCKS_MAX;
+use crate::snapshot::room::SnapshotSize;
 use crate::snapshot::writer::{BlockSink, BlockWriter};
 use crate::types::error::{Code, Error, Result};
 
@@ -57,21 +59,19 @@ pub fn send_snapshot(
         selected: Buffer::default(),
         framed,
         progress,
-        wants_all: false,
+        accept: Accept::default(),
         compresses,
         blocks: 0,
         stream_bytes: 0,
         digest: BlocksDigest::default(),
     };
     sender.send_message(&TransferMessage::Begin(begin.clone()))?;
-    match sender.answer()? {
-        TransferMessage::Accept { wants_all, reads_compressed } => {
-            sender.wants_all = wants_all;
-            sender.compresses &= reads_compressed;
-        }
+    sender.accept = match sender.answer()? {
+        TransferMessage::Accept(accept) => accept,
         TransferMessage::Done => return Ok(()),
         _ => return Err(broken("the peer did not say whether it accepts the snapshot")),
-    }
+    };
+    sender.compresses &= sender.accept.reads_compressed;
     let sent = match source {
         SnapshotSource::Stored(reader) => sender.send_stored(reader),
         SnapshotSource::Live { saver, sizes, keys } => {
@@ -115,8 +115,7 @@ fn check_stored(begin: &Begin, reader: &BlockReader) -> Result<()> {
 struct SnapshotSender<P> {
     framed: FramedStream,
     progress: P,
-    /// The peer wants all blocks, so it does not answer offers.
-    wants_all: bool,
+    accept: Accept,
     compresses: bool,
     blocks: usize,
     stream_bytes: u64,
@@ -129,6 +128,9 @@ struct SnapshotSender<P> {
 impl<P: FnMut(u64) + Send> SnapshotSender<P> {
     fn send_stored(&mut self, mut reader: BlockReader) -> Result<()> {
         let manifest = reader.manifest().clone();
+        if self.accept.wants_size {
+            self.ask_for_room(reader.size())?;
+        }
         for offer in manifest.blocks.chunks(OFFER_BLOCKS_MAX) {
             let first = self.blocks as u64;
             let want = self.offer(offer)?;
@@ -154,6 +156,14 @@ impl<P: FnMut(u64) + Send> SnapshotSender<P> {
         Ok(())
     }
 
+    fn ask_for_room(&mut self, size: SnapshotSize) -> Result<()> {
+        self.send_message(&TransferMessage::Size(size))?;
+        match self.answer()? {
+            TransferMessage::Accept(_) => Ok(()),
+            _ => Err(broken("the peer did not say whether it has room")),
+        }
+    }
+
     /// Offers blocks to the peer. Returns which of them it wants.
     fn offer(&mut self, blocks: &[Block]) -> Result<Want> {
         if self.blocks + blocks.len() > BLOCKS_MAX {
@@ -164,7 +174,7 @@ impl<P: FnMut(u64) + Send> SnapshotSender<P> {
         self.blocks += blocks.len();
         self.digest.add(blocks);
         self.send_message(&TransferMessage::Offer(blocks.to_vec()))?;
-        if self.wants_all {
+        if self.accept.wants_all {
             return Ok(Want::ALL);
         }
         match self.answer()? {
@@ -266,6 +276,14 @@ impl<P: FnMut(u64) + Send> BlockSink for SnapshotSender<P> {
         }
         self.moved(&block);
         Ok(())
+    }
+
+    fn announce_files(&mut self, lengths: &[u64]) -> Result<()> {
+        let file_bytes = placed_bytes(lengths);
+        if !self.accept.wants_size || file_bytes == 0 {
+            return Ok(());
+        }
+        self.ask_for_room(SnapshotSize { file_bytes, ..SnapshotSize::default() })
     }
 
     fn on_buffered(&mut self) -> Result<()> {

@@ -20,6 +20,7 @@ use crate::os::stream::Stream;
 use crate::replica::{ConfiguredRole, MemberRecord, Membership};
 use crate::snapshot::compression::compress;
 use crate::snapshot::writer::BlockSink;
+use crate::snapshot::FileSetDisk;
 use crate::snapshot::{
     self, Block, BlockSizes, DirectoryStorage, FramedStream, Manifest, Pace, SnapshotPoint,
     SnapshotSource, SnapshotStore, TransferLink, Unlimited,
@@ -35,7 +36,7 @@ mod files;
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 const ACCEPT_ALL: TransferMessage<'_> =
-    TransferMessage::Accept { wants_all: true, reads_compressed: false };
+    TransferMessage::Accept(Accept { wants_all: true, reads_compressed: false, wants_size: false });
 const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// The two ends of a connection.
@@ -338,7 +339,8 @@ const CHUNKED: BlockSizes = BlockSizes {
 
 fn open_chunked(disk: &MemoryDisk) -> SnapshotStore {
     let storage = DirectoryStorage::open_exclusively(Arc::new(disk.clone()), 0).unwrap();
-    SnapshotStore::open(Arc::new(storage), &[], CHUNKED).unwrap()
+    let files = FileSetDisk { disk: Arc::new(disk.clone()), free_bytes_min: 1000 };
+    SnapshotStore::open_with_files(Arc::new(storage), Some(files), &[], CHUNKED).unwrap()
 }
 
 fn chunked(point: SnapshotPoint, content: &[u8]) -> (MemoryDisk, SnapshotStore, Arc<Manifest>) {
@@ -655,6 +657,71 @@ fn a_frame_that_is_damaged_or_longer_than_its_block_is_refused() {
     }
 }
 
+/// Leaves this much room on the disk of a store, beside 1,000 bytes that must stay free.
+fn leave_room(disk: &MemoryDisk, bytes: u64) {
+    disk.set_capacity(Some(disk.used_bytes() + 1000 + bytes));
+}
+
+#[test]
+fn a_snapshot_that_does_not_fit_is_refused_with_both_numbers_before_any_block() {
+    let (_, from, _) = chunked(point(), &content(300_000));
+    // As large as the new state, but of no use to it.
+    let (disk, to, _) = chunked(older(), &rows(7000));
+    leave_room(&disk, 200_000);
+    let (sent, result) = transfer_counted(&from, &to);
+    let error = result.unwrap_err();
+    assert_eq!(error.code, Code::NoSpace);
+    assert!(error.message.contains("at least 300000 bytes"), "{error}");
+    assert!(error.message.contains("and 199992 are free"), "beside the mark: {error}");
+    assert!(sent < 2000, "{sent} bytes were sent");
+    leave_room(&disk, 300_100);
+    transfer_counted(&from, &to).1.unwrap();
+}
+
+#[test]
+fn blocks_that_are_there_or_repeated_need_no_room_and_leftovers_make_way() {
+    let state = content(600_000);
+    let (_, other, _) = chunked(point(), &rows(15_000));
+    for case in ["incremental", "resumed", "repeated", "leftovers"] {
+        let new = if case == "repeated" { vec![0; 600_000] } else { state.clone() };
+        let (_, from, _) = chunked(point(), &new);
+        let disk = MemoryDisk::new();
+        let to = open_chunked(&disk);
+        match case {
+            "incremental" => save(&to, older(), &state[..500_000]),
+            "resumed" => assert!(!transfer_cut(&from, &to, 500_000).1),
+            "leftovers" => assert!(!transfer_cut(&other, &to, 500_000).1),
+            _ => {}
+        }
+        leave_room(&disk, 200_000);
+        let (sent, result) = transfer_counted(&from, &to);
+        assert!(result.is_ok() && read(&to) == new, "{case}: {result:?}");
+        assert!(
+            sent < 200_000 || matches!(case, "repeated" | "leftovers"),
+            "{case}: {sent} bytes were sent"
+        );
+    }
+}
+
+#[test]
+fn a_receiver_that_compresses_refuses_only_what_is_known_to_stay_too_large() {
+    let state = rows(20_000);
+    for sender_has in [false, true] {
+        let from = compressing(&MemoryDisk::new(), sender_has);
+        save(&from, at_level(2, point()), &state);
+        let disk = MemoryDisk::new();
+        let to = compressing(&disk, true);
+        leave_room(&disk, 40_000);
+        let (sent, result) = transfer_counted(&from, &to);
+        assert_eq!(result.unwrap_err().code, Code::NoSpace);
+        assert_eq!(sent < 5000, sender_has, "{sent} bytes were sent");
+        let needed_bytes = to.take_need(3).unwrap();
+        leave_room(&disk, state.len() as u64 / 3);
+        transfer_counted(&from, &to).1.unwrap();
+        assert!((40_000..disk.used_bytes()).contains(&needed_bytes), "{needed_bytes}");
+    }
+}
+
 /// Counts what is sent over a connection.
 struct Counted {
     stream: Box<dyn Stream>,
@@ -752,7 +819,7 @@ fn refusal_of(messages: &[Said<'_>]) -> Error {
         loop {
             match TransferMessage::decode(framed.receive(CONTROL_BYTES_MAX).unwrap()).unwrap() {
                 TransferMessage::Refused(reason) => return reason,
-                TransferMessage::Accept { .. } => {}
+                TransferMessage::Accept(_) => {}
                 other => panic!("the receiver said {other:?}"),
             }
         }
@@ -980,14 +1047,7 @@ fn a_sender_leaves_out_the_blocks_that_a_receiver_does_not_want() {
                 match TransferMessage::decode(framed.receive(1 << 20).unwrap()).unwrap() {
                     TransferMessage::Begin(_) => {
                         framed
-                            .send(
-                                &TransferMessage::Accept {
-                                    wants_all: false,
-                                    reads_compressed: false,
-                                }
-                                .encode(),
-                                &[],
-                            )
+                            .send(&TransferMessage::Accept(Accept::default()).encode(), &[])
                             .unwrap();
                     }
                     TransferMessage::Offer(blocks) => {

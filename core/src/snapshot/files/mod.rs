@@ -24,7 +24,7 @@ mod table;
 mod writer;
 
 pub(super) use table::{FileSetTable, FileSetUse};
-pub(super) use writer::FileSetWriter;
+pub(super) use writer::{placed_bytes, FileSetWriter};
 
 /// The folder of all file sets in the snapshot directory.
 pub(super) const FILES: &str = "files";

@@ -23,6 +23,12 @@ use crate::types::ids::GroupId;
 /// A smaller file stays in its block, since a copy costs no more than a file of its own.
 const FILE_BYTES_MIN: u64 = 16 << 10;
 
+/// How much of files with these lengths a receiver stores as files, and so never compresses.
+pub(in crate::snapshot) fn placed_bytes(lengths: &[u64]) -> u64 {
+    let large = lengths.iter().filter(|bytes| **bytes >= FILE_BYTES_MIN);
+    large.take(FILES_MAX).fold(0, |sum, bytes| bytes.saturating_add(sum))
+}
+
 pub(in crate::snapshot) struct FileSetWriter {
     disk: FileSetDisk,
     folder: PathBuf,
@@ -115,6 +121,19 @@ impl FileSetWriter {
         content.resize(start + available.min(bytes as u64) as usize, 0);
         let count = file.read_at(&mut content[start..], offset).unwrap_or(0);
         content.truncate(start + count);
+    }
+
+    /// The length of the set's own files, whose space the stream may reuse.
+    pub fn held_bytes(&self) -> u64 {
+        let disk = &self.disk.disk;
+        let mut bytes = 0;
+        for name in self.disk.list_folder(&self.folder).unwrap_or_default() {
+            let path = self.folder.join(name);
+            if disk.link_count(&path).is_ok_and(|count| count == 1) {
+                bytes += disk.open(&path, OpenMode::Read).and_then(|file| file.len()).unwrap_or(0);
+            }
+        }
+        bytes
     }
 
     /// Fails unless the disk has room for a block.

@@ -33,6 +33,7 @@ def write(writer: SnapshotWriter, file: Source, wal: Source) -> None:
         _send(_FIRST_MAGIC + _LENGTHS.pack(file.size_bytes, wal.size_bytes), file, writer)
         _send(b"", wal, writer)
         return
+    writer._announce_files([file.size_bytes, wal.size_bytes])
     writer.write(_MAGIC + b"lrfold\0\1")
     for name, source in ((_FILE, file), (_WAL, wal)):
         head = struct.pack(f"<BH{len(name)}sQ", 2, len(name), name.encode(), source.size_bytes)

@@ -321,6 +321,9 @@ impl HostedGroup {
             MachineAnswer::StreamPreparing => ReplicaEvent::StreamPreparing,
             MachineAnswer::StreamPrepared => ReplicaEvent::StreamPrepared,
             MachineAnswer::StreamFailed(error) => ReplicaEvent::StreamFailed { error },
+            MachineAnswer::SnapshotRefused { to, error } => {
+                ReplicaEvent::SnapshotRefused { to, error }
+            }
             MachineAnswer::SnapshotSent { to, succeeded } => {
                 ReplicaEvent::SnapshotSent { to, succeeded }
             }

@@ -7,7 +7,6 @@ use super::*;
 use crate::disk::OpenMode;
 use crate::log::RecoveredGroup;
 use crate::replica::{ConfiguredRole, MemberRecord, Membership};
-use crate::snapshot::FileSetDisk;
 use crate::types::message::PeerIdentity;
 
 const SIZES: BlockSizes =
@@ -457,5 +456,20 @@ fn a_crash_at_any_operation_loses_no_snapshot_and_changes_no_file_of_the_machine
         if is_complete {
             return assert!(operations > 100, "{operations}");
         }
+    }
+}
+
+#[test]
+fn announced_files_need_room_only_for_what_an_interrupted_transfer_has_not_left() {
+    let state = State::of_files(&[("a", 200_000), ("b", 200_000)]);
+    let size = snapshot::SnapshotSize { file_bytes: 400_000, ..Default::default() };
+    for (room_bytes, fits) in [(150_000, true), (50_000, false)] {
+        let disk = MemoryDisk::new();
+        let store = open_with_log(&disk, None);
+        interrupt(&store, 1, &state.stream[..330_000]);
+        disk.set_capacity(Some(disk.used_bytes() + room_bytes));
+        let point = SnapshotPoint { membership: on_disk(2).to_bytes(), ..point() };
+        let checked = store.begin_received(point).unwrap().check_room(&size);
+        assert_eq!(checked.err().map(|error| error.code), (!fits).then_some(Code::NoSpace));
     }
 }

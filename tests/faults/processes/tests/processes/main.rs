@@ -8,6 +8,7 @@ mod hostile;
 mod keyed_deposits;
 mod kv;
 mod memory;
+mod no_room;
 mod openssl;
 mod readme;
 mod shortages;

@@ -42,6 +42,8 @@ public enum ProblemKind {
     SNAPSHOT_NOT_STORED(208),
     /** Scheduled backups fail. */
     BACKUPS_FAIL(209),
+    /** A member has no room for the snapshot that it needs from this node. */
+    SNAPSHOT_REFUSED(210),
     /** The replica is out of service. */
     GROUP_FAILED(301),
     /** This replica was removed from the group. */
