@@ -421,9 +421,9 @@ mod tests {
 
     /// Sockets in the state that follows a few short waits.
     fn expecting() -> (TcpSockets, mio::Waker) {
-        let (mut sockets, waker) = sockets();
+        let (sockets, waker) = sockets();
         for _ in 0..STREAK {
-            sockets.spin.waited(Duration::ZERO);
+            sockets.poll.0.lock().spin.waited(Duration::ZERO);
         }
         (sockets, waker)
     }
@@ -431,10 +431,10 @@ mod tests {
     #[test]
     fn who_worked_for_long_sleeps() {
         let (mut sockets, waker) = expecting();
-        sockets.awake_since -= BUSY;
+        sockets.poll.0.lock().awake_since -= BUSY;
         waker.wake().unwrap();
         sockets.wait(Duration::from_secs(60));
-        assert!(!sockets.spin.is_worthwhile());
+        assert!(!sockets.poll.0.lock().spin.is_worthwhile());
     }
 
     #[test]
@@ -442,7 +442,7 @@ mod tests {
         for (mut sockets, waker) in [sockets(), expecting()] {
             waker.wake().unwrap();
             sockets.wait(Duration::from_secs(60));
-            assert!(!sockets.events.is_empty());
+            assert!(!sockets.poll.0.lock().events.is_empty());
         }
     }
 
@@ -456,7 +456,7 @@ mod tests {
             });
             sockets.wait(Duration::from_secs(60));
         });
-        assert!(!sockets.events.is_empty());
+        assert!(!sockets.poll.0.lock().events.is_empty());
     }
 
     #[test]
@@ -466,7 +466,7 @@ mod tests {
         let begun = Instant::now();
         sockets.wait(timeout);
         assert!(begun.elapsed() >= timeout);
-        assert!(sockets.events.is_empty());
-        assert!(!sockets.spin.is_worthwhile());
+        assert!(sockets.poll.0.lock().events.is_empty());
+        assert!(!sockets.poll.0.lock().spin.is_worthwhile());
     }
 }
