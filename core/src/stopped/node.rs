@@ -213,11 +213,10 @@ impl StoppedNode {
             }
             damage.extend(self.snapshots.newest(group.group_id).err());
             for manifest in self.snapshots.list(group.group_id) {
-                let read =
-                    self.read_snapshot(group.group_id, manifest.point.snapshot, &mut |more| {
-                        bytes += more;
-                        progress(bytes);
-                    });
+                let read = self.read_snapshot(group, manifest.point.snapshot, &mut |more| {
+                    bytes += more;
+                    progress(bytes);
+                });
                 damage.extend(read.err());
             }
         }
@@ -226,13 +225,14 @@ impl StoppedNode {
 
     fn read_snapshot(
         &self,
-        group_id: GroupId,
+        group: &RecoveredGroup,
         snapshot: Uuid,
         progress: &mut dyn FnMut(u64),
     ) -> Result<()> {
-        let mut reader = self.snapshots.open_reader(group_id, snapshot)?;
-        if reader.manifest().files.is_some() {
-            // The state machine may have changed its files. A restore verifies them.
+        let mut reader = self.snapshots.open_reader(group.group_id, snapshot)?;
+        let is_to_be_restored = group.unrestored.is_some_and(|(id, _)| id == snapshot);
+        if reader.manifest().files.is_some() && !is_to_be_restored {
+            // Its files belong to the state machine, and only its keys are still needed.
             return reader.read_keys().map(drop);
         }
         while let Some(block) = reader.next_block()? {
