@@ -74,6 +74,15 @@ impl Disk for Folder {
         self.disk.exists(&self.path(path))
     }
 
+    /// `target` is a path on the node's whole disk.
+    fn link(&self, path: &Path, target: &Path) -> io::Result<()> {
+        self.disk.link(&self.traced(17, path), target)
+    }
+
+    fn link_count(&self, path: &Path) -> io::Result<u64> {
+        self.disk.link_count(&self.path(path))
+    }
+
     fn available_bytes(&self) -> io::Result<u64> {
         self.disk.available_bytes()
     }

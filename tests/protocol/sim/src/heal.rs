@@ -474,10 +474,15 @@ fn unnamed_block(node: &Node) -> Option<String> {
         return None;
     }
     let mut named = BTreeSet::new();
+    let mut has_files = false;
     for name in below("manifests/") {
         let content = node.snapshot_object(&format!("manifests/{name}"))?;
         let manifest = Manifest::decode(&content, name).ok()?;
-        named.extend(manifest.blocks.iter().map(|block| block.hash.to_string()));
+        named.extend(manifest.stored_blocks().map(|block| block.hash.to_string()));
+        has_files |= manifest.files.is_some();
+    }
+    if let (Some(file), false) = (below("files/").next(), has_files) {
+        return Some(format!("node {} keeps file {file}, which no snapshot has", node.index + 1));
     }
     let unnamed = below("blocks/").find(|name| !named.contains(*name))?;
     Some(format!("node {} keeps block {unnamed}, which no snapshot has", node.index + 1))

@@ -16,6 +16,7 @@ mod faults;
 mod heal;
 mod hub;
 mod large_state;
+mod linked_files;
 mod lost_calls;
 mod machine;
 mod moments;

@@ -16,6 +16,7 @@ use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::Caller;
 use crate::hub::NodeRun;
 use crate::large_state::{check_filler, write_filler};
+use crate::linked_files::{as_folder, LinkedFiles};
 use crate::observation::{Observation, Violation};
 use crate::random::Random;
 use crate::registers::{Payload, Registers};
@@ -86,6 +87,8 @@ pub struct RegisterMachine {
     pub shared: Shared,
     pub store: Store,
     pub caller: Caller,
+    /// Without them, a restore only reads.
+    pub files: Option<LinkedFiles>,
     /// In a store world: the store, which gets the same entries and is part of each snapshot.
     pub hosted: Option<HostedStore>,
     pub activity: Arc<Mutex<Activity>>,
@@ -203,14 +206,16 @@ impl RegisterMachine {
         let of_this_save = (self.run.id << 40 ^ self.run.hub.core().now).to_le_bytes();
         let of_this_save = if self.shape.varies { &of_this_save[..] } else { &[] };
         bytes.extend(of_this_save);
+        let mut padding = Vec::new();
         for section in 0..(self.shape.padding / SECTION_BYTES) as u64 {
             let seed = if section % 4 == 0 { registers.hash } else { section };
             let mut filler = Random::new(seed);
             // Every other section can be compressed.
             let mask = if section % 2 == 0 { u64::MAX } else { 0x0f0f_0f0f_0f0f_0f0f };
             let words = (0..SECTION_BYTES / 8).flat_map(|_| (filler.next() & mask).to_le_bytes());
-            bytes.extend(words);
+            padding.extend(words);
         }
+        bytes.extend(if self.is_on_disk() { as_folder(&padding) } else { padding });
         bytes.extend(of_this_save);
         bytes
     }
@@ -243,6 +248,7 @@ impl RequestHandler for RegisterMachine {
             shared: self.shared.clone(),
             store: self.store.clone(),
             caller: self.caller.clone(),
+            files: None,
             hosted: None,
             activity: self.activity.clone(),
         };
@@ -328,6 +334,9 @@ impl RegisterMachine {
         }
         if let Some(failure) = self.failure() {
             return self.answer(request.reply, Err(failure));
+        }
+        if let Some(files) = &mut self.files {
+            files.ruin();
         }
         let Apply { entries, reply } = request;
         let poison = entries.iter().find(|entry| Payload::is_poison(&entry.data));
@@ -433,12 +442,15 @@ impl RegisterMachine {
 
     /// Returns the snapshot of the hosted store, if there is one, and the bytes after it.
     fn read_saved(
-        &self,
+        &mut self,
         reader: &mut SnapshotReader,
     ) -> std::io::Result<(Option<SnapshotReader>, Vec<u8>)> {
         check_filler(reader, self.shape.filler_mib)?;
         let of_hosted = self.hosted.as_ref().map(|_| HostedStore::read(reader)).transpose()?;
         let mut bytes = Vec::new();
+        if let (Some(files), MachineKind::OnDisk) = (&mut self.files, self.shape.kind) {
+            files.read(&self.run, reader, &mut bytes)?;
+        }
         reader.read_to_end(&mut bytes)?;
         Ok((of_hosted, bytes))
     }

@@ -15,6 +15,7 @@ use crate::catalog::{Ledger, CATALOG, IDS};
 use crate::client::{Caller, Load, Running as RunningGroup, Target};
 use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::Hub;
+use crate::linked_files::LinkedFiles;
 use crate::machine::{lock, RegisterMachine};
 use crate::moments::{Aim, Moment};
 use crate::network::Net;
@@ -401,6 +402,7 @@ impl World {
         let behaviour = known.behaviour.clone();
         let place = known.place();
         let store = known.stores.entry(group_id).or_default().clone();
+        let files = Some(LinkedFiles::new(&known.disk, group_id));
         let Some(running) = known.in_run(run) else { return };
         if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
             return;
@@ -422,6 +424,7 @@ impl World {
             shared: shared.clone(),
             store,
             caller: self.caller.clone(),
+            files,
             hosted: None,
             activity: Default::default(),
         };

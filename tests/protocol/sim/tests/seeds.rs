@@ -63,6 +63,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("entries skipped", 200),
     ("failed calls of object stores", 270),
     ("failing callbacks", 110),
+    ("files linked", 600),
     ("flipped bits", 310),
     ("followers woken", 90),
     ("formations that meet", 39),

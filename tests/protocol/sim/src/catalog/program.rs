@@ -172,6 +172,7 @@ impl Program {
             shared,
             store: self.stores[&id].clone(),
             caller: self.caller.clone(),
+            files: None,
             hosted: None,
             activity: Default::default(),
         };
