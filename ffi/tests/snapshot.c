@@ -84,6 +84,61 @@ static void a_folder_is_saved_and_restored_and_the_reader_says_what_it_yields(vo
   CHECK(f.info.bytes > strlen("head" "alpha" "beta"));
 }
 
+static int32_t succeed(void *user_data, libraft_request *request) {
+  (void)user_data, (void)request;
+  return LIBRAFT_OK;
+}
+
+static int32_t open_empty(void *user_data, libraft_request *request) {
+  (void)user_data;
+  return libraft_request_set_opened(request, 0, NULL);
+}
+
+static int32_t restore_linked(void *user_data, libraft_request *request,
+                              libraft_snapshot_reader *reader) {
+  struct stat restored;
+  int32_t code = restore_folder(user_data, request, reader);
+  CHECK(stat("linked/file", &restored) == 0);
+  CHECK_EQ(restored.st_nlink, 2);
+  return code;
+}
+
+static void a_new_member_links_the_files_of_a_state_on_disk(void) {
+  folder f = {"on-disk", "linked", {0, 0, 0, 0}};
+  char address[64];
+  libraft_state_machine machine = {.struct_size = sizeof machine};
+  machine.user_data = &f;
+  machine.kind = LIBRAFT_MACHINE_ON_DISK;
+  machine.open = open_empty;
+  machine.sync = machine.prepare_snapshot = succeed;
+  machine.apply = ignore_entries;
+  machine.save_snapshot = save_folder;
+  machine.restore_snapshot = restore_linked;
+  CHECK(system("mkdir on-disk && seq 100000 > on-disk/file") == 0);
+  libraft_node *nodes[] = {open_node(1, fresh_directory()), open_node(2, fresh_directory())};
+  libraft_group *groups[] = {start_alone(nodes[0], 1, &machine), NULL};
+  /* A group of one grows only after a start without its initial member. */
+  OK(libraft_group_stop(groups[0], NULL, NULL, &failure));
+  libraft_group_free(groups[0]);
+  libraft_group_options options = {.struct_size = sizeof options, .group_id = 1};
+  options.tuning = "retained_entries=0";
+  OK(libraft_group_start(nodes[0], &options, &machine, &groups[0], &failure));
+  OK(libraft_group_wait_ready(groups[0], WITHIN(60000), NULL, &failure));
+  OK(libraft_group_propose(groups[0], "x", 1, NULL, NULL, &failure));
+  OK(libraft_group_take_snapshot(groups[0], NULL, NULL, &failure));
+  OK(libraft_group_start(nodes[1], &options, &machine, &groups[1], &failure));
+  node_address(nodes[1], address, sizeof address);
+  libraft_member_change change = {sizeof change, LIBRAFT_CHANGE_ADD_LEARNER, 0, 2, address, NULL};
+  OK(libraft_group_change_membership(groups[0], &change, 1, WITHIN(60000), NULL, &failure));
+  OK(libraft_group_wait_ready(groups[1], WITHIN(60000), NULL, &failure));
+  for (int i = 0; i < 2; i++) {
+    OK(libraft_node_close(nodes[i], NULL, NULL, &failure));
+    libraft_group_free(groups[i]);
+    libraft_node_free(nodes[i]);
+  }
+  CHECK(system("diff -r on-disk linked") == 0);
+}
+
 enum { LARGE_BYTES = (3 << 20) + 5 };
 static unsigned char large[LARGE_BYTES], large_restored[2 * LARGE_BYTES];
 
@@ -129,6 +184,7 @@ static void a_read_fills_its_buffer_unless_the_snapshot_ends(void) {
 
 int main(void) {
   RUN(a_folder_is_saved_and_restored_and_the_reader_says_what_it_yields);
+  RUN(a_new_member_links_the_files_of_a_state_on_disk);
   RUN(a_read_fills_its_buffer_unless_the_snapshot_ends);
   return 0;
 }

@@ -48,6 +48,48 @@ TEST_CASE("a folder is restored, and read_exactly fails at the end of the state"
   CHECK(std::filesystem::file_size(to + "/file") == 7);
 }
 
+TEST_CASE("a new member links the files of a state on disk") {
+  struct Files : libraft::OnDiskStateMachine<int> {
+    Result<void> open(libraft::OpenRequest &request) override {
+      request.set_opened(0);
+      return {};
+    }
+    Result<void> apply(libraft::ApplyRequest &) override { return {}; }
+    Result<void> sync(libraft::SyncRequest &) override { return {}; }
+    Result<int> prepare_snapshot() override { return 0; }
+    Result<void> save_snapshot(int &, libraft::SnapshotWriter &writer) override {
+      return writer.write_folder(folder);
+    }
+    Result<void> restore_snapshot(libraft::SnapshotReader &reader) override {
+      Result<void> read = reader.read_folder(folder);
+      link_count = std::filesystem::hard_link_count(folder + "/file");
+      return read;
+    }
+    std::string folder = fresh_directory();
+    std::uintmax_t link_count = 0;
+  };
+  const auto from = std::make_shared<Files>(), to = std::make_shared<Files>();
+  std::filesystem::create_directories(from->folder);
+  std::ofstream(from->folder + "/file") << std::string(100000, 'x');
+  libraft::Node node = ok(libraft::Node::open(node_options()));
+  libraft::Group group = ok(node.start_group(group_options(), from));
+  done(group.wait_ready(timeout));
+  // A group of one grows only after a start without its initial member.
+  done(group.stop());
+  libraft::GroupOptions options = group_options();
+  options.initial_members.clear();
+  group = ok(node.start_group(options, from));
+  done(group.propose("x"));
+  done(group.take_snapshot());
+  libraft::NodeOptions of_joiner = node_options();
+  of_joiner.node_id = 2;
+  libraft::Node joiner = ok(libraft::Node::open(of_joiner));
+  libraft::Group joining = ok(joiner.start_group(options, to));
+  done(group.change_membership({libraft::Change::add_learner(2, ok(joiner.status()).address)}));
+  done(joining.wait_ready(timeout));
+  CHECK(to->link_count == 2);
+}
+
 TEST_CASE("a request is answered later at most once, and fails when it is dropped") {
   Gate deferred;
   std::optional<libraft::Later<libraft::ApplyRequest>> later;

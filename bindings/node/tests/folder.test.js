@@ -4,9 +4,10 @@
 
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
-const { existsSync, mkdirSync, readFileSync, writeFileSync } = require('node:fs');
+const { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
+const { Change } = require('libraft');
 const { Recorder, alone, errorOf, folder, openNode, startAlone, textOf } = require('./support.js');
 
 const MEBIBYTE = 1 << 20;
@@ -74,6 +75,46 @@ test('folders come back as they were, with what is written around them', async (
   assertFilled(join(path, 'to'));
   assert.equal(readFileSync(join(path, 'sub/small'), 'utf8'), 'small');
   assert.equal(rest, 'tail');
+});
+
+test('a new member links the files of a state on disk, even those that were read ahead', async (t) => {
+  const path = folder(t);
+  fill(join(path, 'from'));
+  const short = Buffer.alloc(20_000, 'short ');
+  writeFileSync(join(path, 'from/ahead'), short);
+  const restored = [];
+  const machine = () => ({
+    kind: 'on-disk',
+    open: () => 0,
+    apply() {},
+    sync() {},
+    prepareSnapshot() {},
+    async saveSnapshot(writable) {
+      writable.write('head');
+      await writable.writeFolder(join(path, 'from'));
+      writable.write('tail');
+    },
+    async restoreSnapshot(readable) {
+      restored.push(await read(readable, 4));
+      await readable.readFolder(join(path, 'to'));
+      for (const name of ['ahead', 'large']) restored.push(statSync(join(path, 'to', name)).nlink);
+      restored.push(await textOf(readable));
+    },
+  });
+  const founder = await alone(t, machine(), { path });
+  // A group of one grows only after a start without its initial member.
+  await founder.group.stop();
+  const group = founder.node.startGroup({ groupId: 1n, retainedEntries: 0 }, machine());
+  await group.waitReady({ timeoutMs: 60_000 });
+  await group.propose('x');
+  await group.takeSnapshot();
+  const joiner = await openNode(path, 2n);
+  const joining = joiner.startGroup({ groupId: 1n }, machine());
+  await group.changeMembership([Change.addLearner(2n, joiner.status().address)]);
+  await joining.waitReady({ timeoutMs: 60_000 });
+  assert.deepEqual(restored, ['head', 2, 2, 'tail']);
+  assertFilled(join(path, 'to'));
+  assert.ok(readFileSync(join(path, 'to/ahead')).equals(short));
 });
 
 test('a restore ends only when its folder is complete, even if it is not awaited', async (t) => {

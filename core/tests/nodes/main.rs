@@ -28,6 +28,7 @@ mod keys;
 mod large_entries;
 mod leader_events;
 mod leaders;
+mod linked_files;
 mod membership;
 mod memory;
 mod on_disk;

@@ -69,6 +69,63 @@ class FolderTest {
         assertArrayEquals(LARGE, Files.readAllBytes(to.resolve("large/sub/file")));
     }
 
+    /** Keeps its state in a folder, and notes how many names a restored file has. */
+    private static final class OnDisk extends Ledger implements OnDiskStateMachine<Path> {
+        final Path folder = OneNode.folder();
+        volatile Object linkCount;
+
+        OnDisk() throws IOException {}
+
+        @Override
+        public Opened open() {
+            return Opened.fresh();
+        }
+
+        @Override
+        public void sync() {}
+
+        @Override
+        public Path prepareSnapshot() {
+            return folder;
+        }
+
+        @Override
+        public void saveSnapshot(Path view, OutputStream out) throws IOException {
+            out.write(OneNode.bytes("before"));
+            ((SnapshotWriter) out).writeFolder(view);
+            out.write(OneNode.bytes("after"));
+        }
+
+        @Override
+        public void restoreSnapshot(InputStream in) throws IOException {
+            assertEquals("before", OneNode.text(in.readNBytes(6)));
+            ((SnapshotReader) in).readFolder(folder);
+            linkCount = Files.getAttribute(folder.resolve("file"), "unix:nlink");
+            assertEquals("after", OneNode.text(in.readAllBytes()));
+        }
+    }
+
+    @Test
+    void aNewMemberLinksTheFilesOfAStateOnDisk() throws Exception {
+        OnDisk from = new OnDisk();
+        OnDisk to = new OnDisk();
+        Files.write(from.folder.resolve("file"), LARGE);
+        try (OneNode one = new OneNode(new OnDisk()).ready();
+                Node joiner = Node.open(new NodeOptions("test", 2, OneNode.folder()))) {
+            // A group of one grows only after a start without its initial member.
+            OneNode.await(one.group.stop());
+            one.group = one.node.startGroup(new GroupOptions(1).retainedEntries(0), from);
+            one.ready().propose("a");
+            OneNode.await(one.group.takeSnapshot());
+            Group joining = joiner.startGroup(new GroupOptions(1), to);
+            Change change = Change.addLearner(2, joiner.status().address());
+            OneNode.await(one.group.changeMembership(change));
+            OneNode.await(joining.withTimeout(OneNode.TIMEOUT).waitReady());
+        }
+        assertEquals(2, to.linkCount);
+        assertArrayEquals(LARGE, Files.readAllBytes(to.folder.resolve("file")));
+    }
+
     @Test
     void aFolderThatCannotBeSavedIsNamed() throws Exception {
         Path missing = OneNode.folder().resolve("missing");
