@@ -2217,7 +2217,8 @@ int32_t libraft_snapshot_reader_read(struct libraft_snapshot_reader *reader, voi
 
 // Creates the folder `path` with everything that libraft_snapshot_writer_write_folder wrote at
 // this position in the state. It must be empty, or not exist yet. Everything in it is durable on
-// return. After an error, delete what is in it before you try again.
+// return. After an error, delete what is in it before you try again. The files of an on-disk state
+// are hard-linked where possible, and copied otherwise. Either way they are the program's.
 LIBRAFT_NODISCARD
 int32_t libraft_snapshot_reader_read_folder(struct libraft_snapshot_reader *reader,
                                             const char *path, struct libraft_error **error);

@@ -284,7 +284,8 @@ class SnapshotReader : public Request<SnapshotReader, Code::restore_failed> {
 
   /// Creates a folder with everything that SnapshotWriter::write_folder wrote at this position in
   /// the state. It must be empty, or not exist yet. Everything in it is durable on return. After an
-  /// error, delete what is in it before you try again.
+  /// error, delete what is in it before you try again. The files of an on-disk state are
+  /// hard-linked where possible, and copied otherwise. Either way they are the program's.
   Result<void> read_folder(const std::string &path) {
     return checked(libraft_snapshot_reader_read_folder, reader_, path.c_str());
   }

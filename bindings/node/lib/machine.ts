@@ -48,7 +48,8 @@ export interface SnapshotReader extends Readable {
   /**
    * Creates a folder with what `writeFolder` wrote at this position of the stream. All of it is
    * durable when this resolves. Do not continue reading before then. The folder must be empty, or
-   * not exist yet.
+   * not exist yet. The files of an on-disk state are hard-linked where possible, and copied
+   * otherwise. Either way they are the program's.
    *
    * After an error the restore fails, and is retried when the group starts again: so first delete
    * anything that an earlier restore left.

@@ -100,7 +100,8 @@ pub unsafe extern "C" fn libraft_snapshot_reader_read(
 
 /// Creates the folder `path` with everything that libraft_snapshot_writer_write_folder wrote at
 /// this position in the state. It must be empty, or not exist yet. Everything in it is durable on
-/// return. After an error, delete what is in it before you try again.
+/// return. After an error, delete what is in it before you try again. The files of an on-disk state
+/// are hard-linked where possible, and copied otherwise. Either way they are the program's.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_snapshot_reader_read_folder(
     reader: *mut libraft_snapshot_reader,

@@ -233,6 +233,9 @@ class SnapshotReader(_Stream):
         The folder must be empty, or not exist yet. After an error, delete what is in it. Do not
         read from an `io.BufferedReader` first: it takes more of the snapshot than it returns.
 
+        The files of an on-disk state are hard-linked where possible, and copied otherwise. Either
+        way they are the program's.
+
         Raises OSError if a file cannot be written, or if no folder was written at this position.
         """
         self._admit("read_folder")

@@ -73,6 +73,8 @@ public final class SnapshotReader extends InputStream {
 
     /**
      * Reads what {@link SnapshotWriter#writeFolder} wrote. All of it is durable when this returns.
+     * The files of an on-disk state are hard-linked where possible, and copied otherwise. Either
+     * way they are the program's.
      *
      * @param folder where to put the files and folders; must be empty, or not exist yet. If this
      *     method throws, delete its contents.
