@@ -499,6 +499,34 @@ fn the_state_of_an_on_disk_machine_is_streamed_as_it_is_when_a_peer_needs_it() {
 }
 
 #[test]
+fn an_on_disk_machine_applies_nothing_until_its_restore_is_recorded() {
+    let mut world = World::formed_on_disk(1);
+    world.propose(1, "in the snapshot");
+    world.quiesce();
+    world.sync_machine(1);
+    let completion = world.call(1);
+    world.step(1, ReplicaEvent::TakeSnapshot { completion });
+    world.quiesce();
+    world.add(on_disk(2, &[])).unwrap();
+    world.quiesce();
+    world.change(1, vec![learner(2)]);
+    let exchange = |world: &mut World| {
+        for _ in 0..10 {
+            world.tick(1);
+            world.settle_without_machines();
+            while world.work(1) || world.transfer(1) {}
+        }
+    };
+    exchange(&mut world);
+    world.propose(1, "after it");
+    exchange(&mut world);
+    while world.work(2) {}
+    assert_eq!(world.applied(2), ["in the snapshot"]);
+    while world.sync(2) || world.work(2) {}
+    assert_eq!(world.applied(2), ["in the snapshot", "after it"]);
+}
+
+#[test]
 fn a_member_that_cannot_take_a_snapshot_is_offered_one_ever_less_often() {
     let mut world = lagging();
     let mut sends = 0;
