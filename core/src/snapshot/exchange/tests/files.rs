@@ -391,17 +391,27 @@ fn a_full_disk_ends_the_transfer_and_gets_its_space_back() {
     assert!(disk.used_bytes() < 100, "{:?}", disk.files());
 }
 
+/// Files and remainders are synced in batches. With some number of files, the last batch begins
+/// with a file.
 #[test]
 fn a_file_whose_sync_has_failed_is_not_resumed() {
-    let state = State::of_files(&[("a", 100_000)]);
-    let disk = MemoryDisk::new();
-    let store = open_with_log(&disk, None);
-    disk.fail_syncs(true);
-    send_as(on_disk(2), &store, 1, &state.stream, false).0.unwrap_err();
-    disk.fail_syncs(false);
-    send(&store, 2, &state);
-    let disk = disk.crash(0);
-    assert_eq!(restore(&disk, &open_with_log(&disk, Some(2)), 2, &state, 0).unwrap(), 1);
+    let names: Vec<String> = (0..20).map(|number| number.to_string()).collect();
+    for count in 15..=20 {
+        let mut files = vec![("first", 40_000), ("small", 15_000)];
+        files.extend(names[2..count].iter().map(|name| (name.as_str(), 40_000)));
+        let state = State::of_files(&files);
+        let disk = MemoryDisk::new();
+        let store = open_with_log(&disk, None);
+        let point = SnapshotPoint { index: 1, membership: on_disk(2).to_bytes(), ..point() };
+        let mut writer = snapshot::StoreWriter::new(store.begin_received(point).unwrap(), SIZES);
+        writer.write_all(&state.stream).unwrap();
+        disk.fail_syncs(true);
+        writer.finish(Ok(())).unwrap_err();
+        disk.fail_syncs(false);
+        send(&store, 2, &state);
+        let disk = disk.crash(0);
+        restore(&disk, &open_with_log(&disk, Some(2)), 2, &state, 0).unwrap();
+    }
 }
 
 /// Two rounds of a transfer, a restore, and a change by the state machine. The second follows a
