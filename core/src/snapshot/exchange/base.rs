@@ -71,7 +71,7 @@ impl Recipe {
 }
 
 impl DeltaBase {
-    /// `None` if the store has no blocks of the group, unless it `has_files` of an earlier transfer.
+    /// `None` if the store has no blocks of the group, unless it `has_files` of a transfer.
     pub fn of(store: &SnapshotStore, group_id: GroupId, has_files: bool) -> Option<DeltaBase> {
         let newest = store.newest(group_id).ok().flatten();
         let pin = newest.and_then(|newest| store.pin(group_id, newest.point.snapshot).ok());
