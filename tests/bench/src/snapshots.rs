@@ -338,7 +338,8 @@ impl Member {
             formed.wait_ready(PATIENCE).wait()?;
             formed.stop().wait()?;
         }
-        let pages = Pages::new(state_bytes);
+        // The others begin empty, as a new process does.
+        let pages = Pages::new(if node_id == 1 { state_bytes } else { 0 });
         let times = pages.times.clone();
         let group = node.start_group(options, pages)?;
         if node_id == 1 {
@@ -440,6 +441,7 @@ impl StateMachine for Pages {
         let mut changes = [0; 8];
         let read = reader.read_exact(&mut changes);
         self.changes = u64::from_le_bytes(changes);
+        self.state = vec![0; reader.info().bytes as usize - changes.len()];
         Ok(read.and_then(|()| reader.read_exact(&mut self.state))?)
     }
 }
