@@ -5,12 +5,14 @@
 //! attached at once, so that protects no state. It still waits for all of them before a fork or a
 //! garbage collection, so the rules about blocking while attached are the same.
 
+use std::cell::OnceCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use libraft::internals::fork::fork_generation;
 use libraft::internals::thread_exit;
 use libraft::{Code, Error};
+use pyo3::ffi;
 use pyo3::prelude::*;
 
 /// Set when the interpreter is about to end: no library thread may enter it any more.
@@ -29,7 +31,48 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
         return None;
     }
     freeze_at_exit();
-    Python::try_attach(body)
+    // SAFETY: this only reads a thread-local value, and needs no attached thread.
+    let is_new = unsafe { ffi::PyGILState_GetThisThreadState() }.is_null();
+    Python::try_attach(|py| {
+        if is_new && KEEPS_THREAD_STATES {
+            thread_local!(static KEPT: OnceCell<ThreadState> = const { OnceCell::new() });
+            // A thread that is ending keeps none.
+            let _ = KEPT.try_with(|kept| {
+                kept.get_or_init(|| ThreadState::keep(py));
+            });
+        }
+        body(py)
+    })
+}
+
+/// glibc drops thread-local values in the reverse order of their first use, without a lock, and
+/// before it clears the interpreter's keys. So a thread can still attach then, and still freezes.
+const KEEPS_THREAD_STATES: bool = cfg!(all(target_os = "linux", target_env = "gnu"));
+
+/// Keeps the interpreter's state of a library thread until the thread ends. To create and delete it
+/// for each callback costs a fifth of the rate with one call in flight.
+struct ThreadState {
+    lock: ffi::PyGILState_STATE,
+    process: Process,
+}
+
+impl ThreadState {
+    fn keep(_attached: Python<'_>) -> ThreadState {
+        // SAFETY: the thread is attached, so this only counts one more use of its state.
+        let lock = unsafe { ffi::PyGILState_Ensure() };
+        ThreadState { lock, process: Process::default() }
+    }
+}
+
+impl Drop for ThreadState {
+    fn drop(&mut self) {
+        // An interpreter that ends deletes all thread states.
+        if self.process.is_current() {
+            // SAFETY: this is the thread of `keep`, and it is attached as it was then. The state is
+            // deleted when it detaches.
+            try_attach(|_| unsafe { ffi::PyGILState_Release(self.lock) });
+        }
+    }
 }
 
 /// Keeps all library threads out of the interpreter from now on.

@@ -2,14 +2,16 @@
 
 import asyncio
 import concurrent.futures
+import platform
 import sys
 import sysconfig
 import threading
+import weakref
 from collections.abc import Callable
 from typing import TypeVar
 
 import libraft
-from conftest import TIMEOUT_S
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, wait_for
 
 T = TypeVar("T")
 THREADS = 4
@@ -40,3 +42,24 @@ def test_event_loops_on_many_threads_get_their_own_results(group: libraft.Group)
 
     counts = [count for counts in at_once(lambda: asyncio.run(propose())) for count in counts]
     assert sorted(counts) == list(range(1, THREADS * ROUNDS + 1))
+
+
+def test_a_thread_local_value_of_apply_lasts_until_its_thread_ends(open_node: OpenNode) -> None:
+    local = threading.local()
+    values: list[weakref.ref[threading.Event]] = []
+
+    def use_value() -> None:
+        if not hasattr(local, "value"):
+            local.value = threading.Event()
+            values.append(weakref.ref(local.value))
+
+    machine = Counter()
+    machine.before_apply = use_value
+    node = open_node()
+    group = node.start_group(1, machine, initial_members=ALONE)
+    for _ in range(100):
+        group.propose(b"x").result()
+    # Elsewhere, each callback gets a new thread state.
+    assert (len(values) < 100) == (platform.libc_ver()[0] == "glibc")
+    node.close()
+    wait_for(lambda: all(value() is None for value in values))
