@@ -34,7 +34,7 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
     // SAFETY: this only reads a thread-local value, and needs no attached thread.
     let is_new = unsafe { ffi::PyGILState_GetThisThreadState() }.is_null();
     Python::try_attach(|py| {
-        if is_new && KEEPS_THREAD_STATES {
+        if is_new && thread_exit::DROPS_LOCALS_FIRST {
             thread_local!(static KEPT: OnceCell<ThreadState> = const { OnceCell::new() });
             // A thread that is ending keeps none.
             let _ = KEPT.try_with(|kept| {
@@ -44,10 +44,6 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
         body(py)
     })
 }
-
-/// glibc drops thread-local values in the reverse order of their first use, without a lock, and
-/// before it clears the interpreter's keys. So a thread can still attach then, and still freezes.
-const KEEPS_THREAD_STATES: bool = cfg!(all(target_os = "linux", target_env = "gnu"));
 
 /// Keeps the interpreter's state of a library thread until the thread ends. To create and delete it
 /// for each callback costs a fifth of the rate with one call in flight.

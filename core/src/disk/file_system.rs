@@ -116,9 +116,8 @@ impl Disk for FileSystem {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    #[cfg(unix)]
     fn link_count(&self, path: &Path) -> io::Result<u64> {
-        Ok(std::os::unix::fs::MetadataExt::nlink(&fs::symlink_metadata(self.resolve(path)?)?))
+        file::link_count(&self.resolve(path)?)
     }
 
     fn available_bytes(&self) -> io::Result<u64> {

@@ -4,6 +4,11 @@
 //! aborts the process, and in a build with an unwinder of its own, any may crash it. glibc runs a
 //! cleanup handler whose record is not on the stack before it unwinds a frame (`nptl/unwind.c`).
 
+/// Whether a thread drops its thread-local values without a lock, in the reverse order of their
+/// first use, and before it clears the keys of other libraries. A destructor can then call into an
+/// interpreter, under the handler of an earlier [`before_unwinding`].
+pub const DROPS_LOCALS_FIRST: bool = cfg!(all(target_os = "linux", target_env = "gnu"));
+
 /// Has this thread run `handler` if it calls `pthread_exit`. A `longjmp` removes the handler, so
 /// call this again before each piece of work.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

@@ -93,6 +93,11 @@ pub fn id_at(path: &Path) -> io::Result<(u64, u64)> {
     fs::metadata(path).map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
+/// How many names a file has. It is not opened.
+pub fn link_count(path: &Path) -> io::Result<u64> {
+    fs::symlink_metadata(path).map(|metadata| metadata.nlink())
+}
+
 /// **Errors**: `NotADirectory` for a file, and for a path below one.
 pub fn list(folder: &Path) -> io::Result<fs::ReadDir> {
     fs::read_dir(folder)

@@ -90,6 +90,11 @@ pub fn id_at(path: &Path) -> io::Result<(u64, u64)> {
     id_of(&open_with_access(path, FILE_READ_ATTRIBUTES)?)
 }
 
+/// The library makes no links here.
+pub fn link_count(path: &Path) -> io::Result<u64> {
+    path.symlink_metadata().map(|_| 1)
+}
+
 pub fn list(folder: &Path) -> io::Result<ReadDir> {
     folder.read_dir().map_err(|error| {
         if folder.ancestors().any(Path::is_file) {
