@@ -235,6 +235,21 @@ def test_an_unused_connection_of_this_process_sees_the_new_state(
         assert connection.execute(COUNT).fetchall() == [(NEW_ROWS,)]
 
 
+def test_the_wal_stays_after_a_repeated_restore_has_ended_the_locks_of_the_process(
+    machine: Machine, snapshot: bytes
+) -> None:
+    with contextlib.closing(sqlite3.connect(machine.path)) as own:
+        own.execute(COUNT).fetchall()
+        # So libraft verifies the file if a crash has followed its rename.
+        machine.path.read_bytes()
+        for step in (lambda: restore(machine, snapshot), lambda: None):
+            with shell(machine.path) as ask:
+                ask("")
+                ask(COUNT)
+            assert os.path.exists(f"{machine.path}-wal")
+            step()
+
+
 def test_a_process_that_opens_the_file_during_the_rename_gets_an_error_and_does_no_harm(
     machine: Machine, snapshot: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

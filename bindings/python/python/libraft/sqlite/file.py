@@ -8,6 +8,7 @@ import os
 import shutil
 import signal
 import sqlite3
+import struct
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -34,6 +35,8 @@ _WAL_HEADER_BYTES = 32
 _FRAME_HEADER_BYTES = 24
 # The shortest file that SQLite refuses. It takes a shorter one for empty, and deletes the WAL.
 _INVALID_FILE_BYTES = 2
+# The offset and the length of the bytes on which SQLite takes its shared lock.
+_SHARED_LOCK_RANGE = (0x40000002, 510)
 # The pragmas of the writer that durability and snapshots rely on, with their allowed values. The
 # first value is set.
 _PRAGMAS: dict[str, tuple[int | str, ...]] = {
@@ -98,6 +101,7 @@ class DatabaseFile:
         except BaseException:
             self._descriptor.release()
             raise
+        self._descriptor.keep_wal(True)
 
     def close(self) -> None:
         """Readers that are in use are closed when they are returned."""
@@ -105,6 +109,7 @@ class DatabaseFile:
             self._is_closed = True
             readers, self._idle_readers = self._idle_readers, []
         self._gate.open()
+        self._descriptor.keep_wal(False)
         # The writer is last, because it then checkpoints the WAL and deletes it.
         for connection in (*readers, self.writer):
             self._disconnect(connection)
@@ -310,11 +315,19 @@ class DatabaseFile:
         finally:
             self._gate.open()
             self.renew_writer()
+            self._descriptor.keep_wal(True)
 
     def _rename(self, received: Path) -> bool:
         """False if the old file has stayed."""
-        # The last connection has moved the WAL into the file, and deleted it. It must not return
-        # after a power cut, because SQLite would apply it to the new file.
+        try:
+            with self._descriptor.leased():
+                self._descriptor.keep_wal(False)
+        except OSError:
+            return False
+        # The last connection moves the WAL into the file, and deletes it. It must not return after
+        # a power cut, because SQLite would apply it to the new file.
+        with contextlib.closing(sqlite3.connect(self._path)) as last:
+            last.execute("PRAGMA schema_version")
         if self._wal.exists():
             return False
         _sync_folder(self._path.parent)
@@ -461,6 +474,19 @@ class _Descriptor:
         with self._position_lock:
             os.lseek(self.number, offset, os.SEEK_SET)
             return os.read(self.number, size_bytes)
+
+    def keep_wal(self, keeps: bool) -> None:
+        """Takes SQLite's shared lock as well, so that no closing connection deletes the WAL.
+
+        This kind of lock outlasts the close of another descriptor, as when libraft verifies a file
+        of a restore that a crash has interrupted.
+        """
+        if sys.platform == "linux":
+            import fcntl
+
+            kind = fcntl.F_RDLCK if keeps else fcntl.F_UNLCK
+            lock = struct.pack("hhqqi0q", kind, os.SEEK_SET, *_SHARED_LOCK_RANGE, 0)
+            fcntl.fcntl(self.number, fcntl.F_OFD_SETLK, lock)
 
     @contextlib.contextmanager
     def leased(self) -> Iterator[None]:
