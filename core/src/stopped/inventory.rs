@@ -14,7 +14,7 @@ use crate::log::{EntryReader, Log, RecoveredGroup};
 use crate::replica::{
     has_released_log, may_keep_skipped, memberships, payload_of, HeldGroup, Meta,
 };
-use crate::snapshot::{SnapshotStore, MANIFESTS};
+use crate::snapshot::{Manifest, SnapshotStore, MANIFESTS};
 use crate::types::charter::{Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
@@ -163,6 +163,18 @@ impl InventoryReader<'_> {
         })
     }
 
+    /// Whether the state machine has changed linked files in a restore that is to be repeated.
+    fn has_changed_files(&self, manifest: &Manifest) -> bool {
+        let snapshot = manifest.point.snapshot;
+        let is_to_be_restored = self.group.unrestored.is_some_and(|(id, _)| id == snapshot);
+        if manifest.files.is_none() || !is_to_be_restored {
+            return false;
+        }
+        let reader = self.snapshots.open_reader(self.group.group_id, snapshot);
+        let verified = reader.and_then(|mut reader| reader.verify(|| false));
+        verified.is_err_and(|error| error.code == Code::Corrupted)
+    }
+
     fn replica(&self, meta: &Meta) -> Result<StoredReplica> {
         let group = self.group;
         let held = HeldGroup::of(self.group)?;
@@ -171,7 +183,8 @@ impl InventoryReader<'_> {
         memberships.dedup();
 
         let snapshot = held.snapshot_index_min.map(|index_min| {
-            let points = self.snapshots.list(group.group_id).into_iter().map(|it| it.point.clone());
+            let usable = self.snapshots.list(group.group_id).into_iter();
+            let points = usable.filter(|it| !self.has_changed_files(it)).map(|it| it.point.clone());
             let fitting = points.filter(|it| (index_min..=group.last_index).contains(&it.index));
             fitting.map(|it| (it.snapshot, (it.term, it.index))).next()
         });
