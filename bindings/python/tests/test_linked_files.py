@@ -12,7 +12,7 @@ from typing import Any
 
 import libraft
 import pytest
-from conftest import ALONE, TIMEOUT_S, OpenNode, wait_for
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, wait_for
 
 STATE_BYTES = 32 << 20
 FILE_BYTES = {"large": 24 << 20, **{f"sub/{number}": 64 << 10 for number in range(128)}}
@@ -103,6 +103,22 @@ def test_an_awaited_restore_links_its_files(
     asyncio.run(program())
     assert machine.link_counts == {2}
     assert_equal(tmp_path / "one/state", machine.state)
+
+
+def test_a_state_machine_in_memory_gets_copies_since_it_needs_the_snapshot_again(
+    leader: libraft.Group, open_node: OpenNode, tmp_path: Path
+) -> None:
+    folder = Folder(tmp_path / "two")
+
+    class InMemory(Counter):
+        def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
+            folder.restore_snapshot(reader)
+
+    node = open_node(2)
+    group = node.start_group(1, InMemory())
+    leader.change_membership([libraft.Change.add_learner(2, node.status().address)]).result()
+    group.wait_ready(TIMEOUT_S).result()
+    assert folder.link_counts == {1}
 
 
 def used_bytes(root: Path) -> int:

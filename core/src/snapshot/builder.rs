@@ -48,7 +48,7 @@ impl SnapshotBuilder {
         // An earlier attempt with this id may have left a manifest that could not be deleted then.
         begin().or_else(|_| store.collect().and_then(|()| begin()))?;
         let failed_syncs = store.registry().blocks.failed_syncs();
-        let mut builder = SnapshotBuilder {
+        let builder = SnapshotBuilder {
             compresses: store.compresses_at(point.feature_level()),
             store,
             point,
@@ -63,15 +63,21 @@ impl SnapshotBuilder {
             is_finished: false,
         };
         if is_received {
-            let SnapshotPoint { group_id, snapshot, index, .. } = builder.point;
+            let SnapshotPoint { group_id, index, .. } = builder.point;
             builder.store.put_mark(group_id, index).map_err(not_stored)?;
-            let disk = builder.store.shared.file_set_disk.clone();
-            if let (Some(disk), true) = (disk, builder.point.may_have_files()) {
-                let set = builder.store.registry().begin_files(group_id, snapshot);
-                builder.files = set.map(|set| FileSetWriter::new(disk, group_id, set));
-            }
         }
         Ok(builder)
+    }
+
+    /// Stores the large files of the stream as files, if it may have any. That is only for a state
+    /// machine on disk: any other needs the snapshot again, at each start and to send it.
+    pub(super) fn keep_files(&mut self) {
+        let SnapshotPoint { group_id, snapshot, .. } = self.point;
+        let disk = self.store.shared.file_set_disk.clone();
+        if let (Some(disk), true) = (disk, self.point.may_have_files()) {
+            let set = self.store.registry().begin_files(group_id, snapshot);
+            self.files = set.map(|set| FileSetWriter::new(disk, group_id, set));
+        }
     }
 
     /// For a snapshot that has no membership to tell the level of its group.

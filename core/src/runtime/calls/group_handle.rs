@@ -15,7 +15,7 @@ use super::waiting_queries::{WaiterKey, WaitingQueries};
 use super::{DoneCallback, GroupKey};
 use crate::diagnostics::counters::GroupMetrics;
 use crate::diagnostics::overview::GroupOverview;
-use crate::machine::ThreadPool;
+use crate::machine::{MachineKind, ThreadPool};
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{HealthCondition, StatusIndexes, WantedRoom, FORMATION_INDEX};
@@ -53,6 +53,7 @@ pub(crate) struct GroupHandle {
     pub(crate) proposal_timeout_ticks: u64,
     /// See [`Machine::private`](crate::Machine::private).
     pub(crate) is_private: bool,
+    pub(crate) machine_kind: MachineKind,
     /// If set, calls are refused with the failure in `published`.
     out_of_service: AtomicBool,
     pending_count: AtomicUsize,
@@ -204,6 +205,7 @@ impl GroupHandle {
             options: Arc::new(options),
             charter: None,
             is_private: false,
+            machine_kind: MachineKind::InMemory,
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),

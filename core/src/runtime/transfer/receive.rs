@@ -83,7 +83,7 @@ fn receive_over(
             progress.proceed()?;
         }
         progress.begin_reports();
-        Ok(())
+        Ok(group.machine_kind)
     };
     let transferred = |bytes| {
         received_bytes = bytes;

@@ -10,6 +10,7 @@ use super::message::{
     Accept, Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX,
     OFFER_BLOCKS_MAX,
 };
+use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
 use crate::snapshot::block::Block;
 use crate::snapshot::builder::{not_stored, SnapshotBuilder};
@@ -26,9 +27,9 @@ use crate::types::error::{Code, Error, Result};
 /// an error, the store keeps the received blocks so that the next transfer can resume, unless the
 /// disk is full.
 ///
-/// `accept` checks the announced snapshot; if it returns an error, the peer receives it. Streams of
-/// more than `bytes_max` bytes are refused. `progress` is called after each block with the number
-/// of stream bytes that this node has.
+/// `accept` checks the announced snapshot, and returns the kind of this node's state machine; if it
+/// returns an error, the peer receives it. Streams of more than `bytes_max` bytes are refused.
+/// `progress` is called after each block with the number of stream bytes that this node has.
 ///
 /// **Threads**: blocks until the transfer ends.
 /// **Memory**: three blocks, two more with compression, 36 bytes for each block of the snapshot,
@@ -38,7 +39,7 @@ use crate::types::error::{Code, Error, Result};
 pub fn receive_snapshot(
     mut framed: FramedStream,
     store: &SnapshotStore,
-    accept: impl FnOnce(&Begin) -> Result<()>,
+    accept: impl FnOnce(&Begin) -> Result<MachineKind>,
     bytes_max: u64,
     progress: impl FnMut(u64),
 ) -> Result<(Begin, Arc<Manifest>)> {
@@ -54,7 +55,7 @@ pub fn receive_snapshot(
 fn receive(
     framed: &mut FramedStream,
     store: &SnapshotStore,
-    accept: impl FnOnce(&Begin) -> Result<()>,
+    accept: impl FnOnce(&Begin) -> Result<MachineKind>,
     bytes_max: u64,
     progress: impl FnMut(u64),
 ) -> Result<(Begin, Arc<Manifest>)> {
@@ -62,12 +63,15 @@ fn receive(
         TransferMessage::Begin(begin) => begin,
         _ => return Err(broken("the peer did not begin")),
     };
-    accept(&begin)?;
+    let kind = accept(&begin)?;
     store.check_not_failing().map_err(not_stored)?;
     if let Some(manifest) = store.complete(&begin.point) {
         return Ok((begin, manifest));
     }
-    let builder = SnapshotBuilder::begin(store.clone(), begin.point.clone(), true)?;
+    let mut builder = SnapshotBuilder::begin(store.clone(), begin.point.clone(), true)?;
+    if kind == MachineKind::OnDisk {
+        builder.keep_files();
+    }
     let has_files = builder.has_earlier_files();
     let receiver = SnapshotReceiver {
         base: DeltaBase::of(store, begin.point.group_id, has_files),

@@ -68,6 +68,7 @@ fn receive_snapshot(
     silence_max: Duration,
     progress: impl FnMut(u64),
 ) -> Received {
+    let accept = |begin: &Begin| accept(begin).map(|()| crate::machine::MachineKind::OnDisk);
     snapshot::receive_snapshot(framed(stream, silence_max), store, accept, bytes_max, progress)
 }
 

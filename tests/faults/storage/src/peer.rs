@@ -45,7 +45,7 @@ pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Resul
     let sender = std::thread::spawn(move || {
         send_snapshot(theirs, &begin, SnapshotSource::Stored(reader), true, |_| {})
     });
-    receive_snapshot(ours, store, |_| Ok(()), 1 << 30, |_| {})?;
+    receive_snapshot(ours, store, |_| Ok(libraft::machine::MachineKind::OnDisk), 1 << 30, |_| {})?;
     sender.join().map_err(|_| "the sender panicked")??;
     Ok(())
 }
