@@ -19,6 +19,10 @@ pub struct ClusterKeyArguments {
 }
 
 impl ClusterKeyArguments {
+    pub fn is_file(&self) -> bool {
+        self.cluster_key_file.is_some()
+    }
+
     pub fn read(&self) -> CliResult<Option<String>> {
         let Some(path) = &self.cluster_key_file else {
             return Ok(std::env::var(KEY_VARIABLE).ok().filter(|keys| !keys.is_empty()));

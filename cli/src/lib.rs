@@ -27,6 +27,7 @@ mod catalog;
 mod disk;
 mod failure;
 mod help;
+mod http;
 mod keys;
 mod members;
 mod metrics;

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
+use libraft::backup::Archive;
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
 use libraft::{Credentials, DirectoryStorage, GroupOptions, InitialMember, NodeOptions};
-use libraft::{ProblemKind, Store};
+use libraft::{Health, Node, ProblemKind, Storage, Store};
 use libraft_shared::{Argument, Language, Options, Value};
 
+use crate::http::{HttpServer, Response};
 use crate::keys::{ClusterKeyArguments, KEY_VARIABLE};
 use crate::os::Signals;
 use crate::result::CliResult;
@@ -18,15 +20,17 @@ use crate::text::utc;
 
 /// How often it looks for a signal, and at the health of the node.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// A member outlives the terminal that has started it.
+/// How long a page waits for the node, if another process runs that.
+const PAGE_TIMEOUT: Duration = Duration::from_millis(500);
 const SIGHUP: i32 = 1;
 
 /// Run a member of a store, until SIGTERM or SIGINT
 ///
 /// It is the same member as that of a program that opens the store, for example the third voter
 /// beside two such programs. The cluster key comes from --cluster-key-file, or else from the
-/// variable LIBRAFT_CLUSTER_KEY. The log goes to the standard error. The exit code is 0 after a
-/// signal, and 1 if the node cannot start or has failed.
+/// variable LIBRAFT_CLUSTER_KEY. SIGHUP reads that file, or those of the certificate, again. The
+/// log goes to the standard error. The exit code is 0 after a signal, and 1 if the node cannot
+/// start or has failed.
 #[derive(Args)]
 #[command(after_help = "Example:
   raftctl serve --cluster shop --node-id 3 --directory /var/lib/shop --cluster-key-file shop.key \\
@@ -58,9 +62,19 @@ pub struct ServeArguments {
     advertised_address: Option<String>,
     #[command(flatten)]
     cluster_keys: ClusterKeyArguments,
+    /// Serve /metrics, /health and /ready on this address, without authentication
+    #[arg(long, value_name = "ADDRESS")]
+    http_address: Option<String>,
     /// The archive for scheduled backups, and for a restore
-    #[arg(long, value_name = "DIR")]
-    backup_to: Option<PathBuf>,
+    ///
+    /// Set the schedule and the retention with --option, such as `backup_interval_ms=10000`.
+    #[arg(long, value_name = "ARCHIVE")]
+    backup_to: Option<String>,
+    /// Rehearse a restore: a new group begins with the newest backup in this archive
+    ///
+    /// The archive is only read. It needs another --cluster than the backup's, and no --backup-to.
+    #[arg(long, value_name = "ARCHIVE")]
+    restore_from: Option<String>,
     /// Any other option of the node or the group that is a number, `true`, `false` or a text
     ///
     /// For example `priority=-1`, or `log_directory=/mnt/fast`. May be repeated.
@@ -75,18 +89,63 @@ pub fn run(arguments: &ServeArguments) -> CliResult<()> {
     // First, so that the node's threads block them too.
     let signals = Signals::block();
     let (node, group) = arguments.to_options()?;
+    check_rehearsal(&node, &group)?;
     let level = if arguments.verbose { LogLevel::Debug } else { LogLevel::Info };
     set_log_listener(level, Some(Arc::new(|it: &LogRecord| log(it.level, &it.message))))?;
+    // Before the node, so that a port in use leaves the directory untouched.
+    let http = arguments.http_address.as_deref().map(listen).transpose()?;
     let store = Store::open(node, group)?;
-    let served = serve(&store, &signals);
+    let served = serve(arguments, &store, http, &signals);
     let closed = store.close().wait();
     served.and(closed.map_err(Into::into))
 }
 
-/// Logs the changes of the node's health, until a signal arrives or the node fails.
-fn serve(store: &Store, signals: &Signals) -> CliResult<()> {
+/// Refuses the options with which a copy could write to the archive that it comes from.
+fn check_rehearsal(node: &NodeOptions, group: &GroupOptions) -> CliResult<()> {
+    let Some(source) = &group.restore_from else { return Ok(()) };
+    // Comparing the addresses would not do: links and mounts give one archive many.
+    if group.backup_to.is_some() {
+        let message = "--restore-from excludes --backup-to, so that a rehearsal cannot write to \
+            the archive that it reads. To keep the copy, restart it once it is ready, with only \
+            --backup-to and an archive of its own";
+        return Err(message.into());
+    }
+    // An archive refuses the backups of another cluster, even if `raftctl backup` names it. If it
+    // cannot be read, the group reports that, and an operator may still choose an older backup.
+    let newest = Archive::new(&**source).newest(group.group_id, None);
+    if matches!(newest, Ok(Some(backup)) if backup.cluster == node.cluster) {
+        let message = "--restore-from has backups of this very cluster: give a rehearsal another \
+            --cluster. To restore the cluster itself, use --backup-to and `raftctl restore`";
+        return Err(message.into());
+    }
+    Ok(())
+}
+
+/// Logs the changes of the node's health, until a signal ends the process or the node fails.
+fn serve(
+    arguments: &ServeArguments,
+    store: &Store,
+    http: Option<HttpServer>,
+    signals: &Signals,
+) -> CliResult<()> {
+    if let Some(http) = http {
+        let store = store.clone();
+        let thread = std::thread::Builder::new().name("raftctl-http".to_string());
+        thread.spawn(move || http.run(|path| page(&store, path)))?;
+    }
     let mut logged = None;
-    while signals.next(CHECK_INTERVAL).is_none_or(|signal| signal == SIGHUP) {
+    let mut is_reload_due = false;
+    loop {
+        match signals.next(CHECK_INTERVAL) {
+            Some(SIGHUP) => is_reload_due = true,
+            Some(_) => return Ok(()),
+            None => {}
+        }
+        // If another process runs the node, the reload waits until this one has taken over.
+        if let (true, Some(node)) = (is_reload_due, store.own_node()) {
+            is_reload_due = false;
+            reload(arguments, &node);
+        }
         // If processes share the directory, nobody answers during a takeover.
         let Ok(health) = store.health().timeout(CHECK_INTERVAL).wait() else { continue };
         if let Some(failure) = health.problems.iter().find(|it| it.kind == ProblemKind::NodeFailed)
@@ -104,7 +163,47 @@ fn serve(store: &Store, signals: &Signals) -> CliResult<()> {
             }
         }
     }
-    Ok(())
+}
+
+/// Reads the files with keys again. One that is unusable changes nothing.
+fn reload(arguments: &ServeArguments, node: &Node) {
+    if let Err(error) = reload_credentials(arguments, node) {
+        log(LogLevel::Warn, &format!("the node keeps its credentials: {error}"));
+    }
+}
+
+fn reload_credentials(arguments: &ServeArguments, node: &Node) -> CliResult<()> {
+    let (options, _) = arguments.to_options()?;
+    let has_files = arguments.cluster_keys.is_file() || !options.certificate.is_empty();
+    match options.credentials()? {
+        Some(credentials) if has_files => Ok(node.set_credentials(&credentials)?),
+        _ => Err("it has neither --cluster-key-file nor a certificate to read".into()),
+    }
+}
+
+fn listen(address: &str) -> CliResult<HttpServer> {
+    let http = HttpServer::bind(address)
+        .map_err(|error| format!("cannot listen on --http-address {address}: {error}"))?;
+    log(LogLevel::Info, &format!("metrics and probes are at http://{}", http.address()?));
+    Ok(http)
+}
+
+/// A probe answers as the command of its name does, and lists the problems of the node.
+fn page(store: &Store, path: &str) -> Response {
+    const OK: &str = "200 OK";
+    const UNAVAILABLE: &str = "503 Service Unavailable";
+    let probe = |passes: fn(&Health) -> bool| {
+        let health = store.health().timeout(PAGE_TIMEOUT).wait()?;
+        let problems = health.problems.iter().map(|it| format!("{}\n", it.message)).collect();
+        Ok((if passes(&health) { OK } else { UNAVAILABLE }, problems))
+    };
+    let response = match path {
+        "/metrics" => store.metrics().timeout(PAGE_TIMEOUT).wait().map(|text| (OK, text)),
+        "/health" => probe(|health| health.healthy),
+        "/ready" => probe(|health| health.ready),
+        _ => Ok(("404 Not Found", "try /metrics, /health or /ready\n".to_string())),
+    };
+    response.unwrap_or_else(|error| (UNAVAILABLE, format!("{error}\n")))
 }
 
 fn log(level: LogLevel, message: &str) {
@@ -127,23 +226,27 @@ impl ServeArguments {
         }
         let mut group = GroupOptions::new(self.group);
         group.initial_members.clone_from(&self.members);
-        if let Some(archive) = &self.backup_to {
-            group.backup_to = Some(Arc::new(DirectoryStorage::at(archive)?));
-        }
+        group.backup_to = self.backup_to.as_deref().map(archive).transpose()?;
+        group.restore_from = self.restore_from.as_deref().map(archive).transpose()?;
         for option in &self.options {
             let (name, value) = option.split_once('=').ok_or("write --option NAME=VALUE")?;
             if name.starts_with("cluster_key") || value.contains("PRIVATE KEY") {
                 let advice = format!("use a file, or {KEY_VARIABLE} for the cluster key");
                 return Err(format!("other users can read a command line: {advice}").into());
             }
-            if NodeOptions::NAMES.contains(&name) {
-                set(&mut node, name, value)?;
-            } else {
-                set(&mut group, name, value)?;
+            match name {
+                "backup_to" => group.backup_to = Some(archive(value)?),
+                "restore_from" => group.restore_from = Some(archive(value)?),
+                _ if NodeOptions::NAMES.contains(&name) => set(&mut node, name, value)?,
+                _ => set(&mut group, name, value)?,
             }
         }
         Ok((node, group))
     }
+}
+
+fn archive(address: &str) -> CliResult<Arc<dyn Storage>> {
+    Ok(Arc::new(DirectoryStorage::at(address)?))
 }
 
 /// A command line has no types, so the option gets the reading of `text` that fits it.

@@ -4,12 +4,15 @@
 
 use std::fmt::Debug;
 use std::fs::{self, File};
+use std::io::{ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::Duration;
 
 use libraft::{Credentials, GroupOptions, NodeOptions, Problem, ProblemKind, Store};
 use libraft_rig::{poll, Port, TIMEOUT};
+use socket2::{Domain, Socket, Type};
 
 #[test]
 fn no_command_repeats_a_key_that_is_in_the_wrong_place() {
@@ -54,12 +57,31 @@ impl Folder {
 
     /// Runs node 3 in the directory `3`. `key` goes into its environment.
     fn serve(&self, arguments: &str, key: &str) -> Served {
-        let log = self.0.join("log");
+        self.serve_as("shop", "3", arguments, key)
+    }
+
+    fn serve_as(&self, cluster: &str, directory: &str, arguments: &str, key: &str) -> Served {
+        let log = self.0.join(format!("{directory}.log"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
-        command.args("serve --cluster shop --node-id 3 -d 3".split(' ')).args(arguments.split(' '));
+        command.args(["serve", "--cluster", cluster, "--node-id", "3", "-d", directory]);
+        command.args(arguments.split(' '));
         command.env("LIBRAFT_CLUSTER_KEY", key).env("LIBRAFT_TIMEOUT", "0.001");
         command.current_dir(&self.0).stderr(File::create(&log).unwrap());
         Served { child: command.spawn().unwrap(), log }
+    }
+
+    /// Runs a shell's command line here, and returns whether it has succeeded, and its output.
+    fn shell(&self, line: &str) -> (bool, String) {
+        let line = line.replace("raftctl", env!("CARGO_BIN_EXE_raftctl"));
+        let output = Command::new("sh").args(["-ec", &line]).current_dir(&self.0).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (output.status.success(), text)
+    }
+
+    fn run(&self, line: &str) -> String {
+        let (has_succeeded, text) = self.shell(line);
+        assert!(has_succeeded, "{line}: {text}");
+        text
     }
 
     fn attach(&self) -> Store {
@@ -85,6 +107,12 @@ impl Served {
         });
     }
 
+    fn http_address(&self) -> String {
+        self.await_log("the node is open");
+        let log = fs::read_to_string(&self.log).unwrap();
+        log.split_once("http://").unwrap().1.lines().next().unwrap().to_string()
+    }
+
     fn kill(&self, signal: i32) {
         // SAFETY: takes no pointers.
         unsafe { libc::kill(self.child.id() as i32, signal) };
@@ -103,6 +131,37 @@ impl Drop for Served {
 
 fn eventually<T, E: Debug>(attempt: impl FnMut() -> Result<T, E>) -> T {
     poll(TIMEOUT, Duration::from_millis(20), attempt).unwrap()
+}
+
+fn connect(address: &str, sent: &str) -> TcpStream {
+    connect_from([127, 0, 0, 1], address, sent)
+}
+
+fn connect_from(host: [u8; 4], address: &str, sent: &str) -> TcpStream {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    socket.bind(&SocketAddr::from((host, 0)).into()).unwrap();
+    socket.connect(&address.parse::<SocketAddr>().unwrap().into()).unwrap();
+    let mut stream = TcpStream::from(socket);
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    stream.write_all(sent.as_bytes()).unwrap();
+    stream
+}
+
+/// All that the server sends before it closes the connection.
+fn response(mut stream: TcpStream) -> String {
+    let mut text = String::new();
+    if let Err(error) = stream.read_to_string(&mut text) {
+        assert_eq!(error.kind(), ErrorKind::ConnectionReset);
+    }
+    text
+}
+
+fn await_page(address: &str, path: &str, status: u16, part: &str) {
+    eventually(|| {
+        let text = response(connect(address, &format!("GET {path} HTTP/1.1\r\n\r\n")));
+        let fits = text.starts_with(&format!("HTTP/1.1 {status} ")) && text.contains(part);
+        fits.then_some(()).ok_or(text)
+    });
 }
 
 fn problem(store: &Store, kind: ProblemKind) -> Result<Problem, Vec<Problem>> {
@@ -208,6 +267,164 @@ fn it_takes_options_by_name_makes_backups_and_exits_when_its_node_fails() {
 }
 
 #[test]
+fn its_http_port_has_metrics_and_tells_ready_from_healthy() {
+    let folder = Folder::new("http");
+    let ports = [(); 2].map(|()| Port::reserve().unwrap());
+    let members = [2, 3].into_iter().zip(ports.iter().map(|port| port.address.to_string()));
+    let listed = format!("--members 2={},3={}", ports[0].address, ports[1].address);
+    let options = "-o priority=1 -o backup_to=archive -o backup_interval_ms=100";
+    let mut served = folder.serve(&format!("{listed} {options} --http-address 127.0.0.1:0"), "");
+    let address = served.http_address();
+    await_page(&address, "/ready", 503, "group 1");
+    await_page(&address, "/health", 503, "group 1");
+    await_page(&address, "/metrics", 200, "libraft_info{cluster=\"shop\"");
+    await_page(&address, "/", 404, "/metrics");
+
+    let group = GroupOptions::new(1).with_initial_members(members);
+    let other = Store::open(folder.node(2), group).unwrap();
+    await_page(&address, "/ready?from=probe", 200, "");
+    await_page(&address, "/health", 200, "");
+    let head = response(connect(&address, "HEAD /metrics HTTP/1.0\r\n\r\n"));
+    assert!(head.starts_with("HTTP/1.1 200 ") && head.ends_with("\r\n\r\n"), "{head}");
+
+    // Failing backups are only a warning.
+    eventually(|| fs::metadata(folder.0.join("archive/backups/1")));
+    folder.run("until ln -sT /dev/null archive; do rm -rf moved; mv archive moved; done");
+    other.put("a", "1").timeout(TIMEOUT).wait().unwrap();
+    await_page(&address, "/health", 503, "backup");
+    await_page(&address, "/ready", 200, "backup");
+    served.kill(libc::SIGTERM);
+    assert_eq!(served.code(), Some(0));
+    other.close().wait().unwrap();
+}
+
+#[test]
+fn slow_and_hostile_http_clients_neither_block_a_probe_nor_pile_up() {
+    let folder = Folder::new("hostile");
+    let served = folder.serve("--members 3=127.0.0.1:0 --http-address 127.0.0.1:0", "");
+    let address = served.http_address();
+    await_page(&address, "/ready", 200, "");
+    let endless = format!("GET /ready HTTP/1.1\r\nCookie: {}", "x".repeat(20_000));
+    for request in [&endless, "POST /ready HTTP/1.1\r\n\r\n", "\x16\x03\x01"] {
+        assert!(response(connect(&address, request)).starts_with("HTTP/1.1 400 "));
+    }
+
+    let descriptors = || fs::read_dir(format!("/proc/{}/fd", served.child.id())).unwrap().count();
+    let before = descriptors();
+    let mut of_another_host = connect_from([127, 0, 0, 2], &address, "GET /rea");
+    let mut slow = Vec::from_iter((0..120).map(|_| connect(&address, "GET /ready HT")));
+    await_page(&address, "/ready", 200, "");
+    assert!(descriptors() < before + 80);
+    of_another_host.write_all(b"dy HTTP/1.1\r\n\r\n").unwrap();
+    assert!(response(of_another_host).starts_with("HTTP/1.1 200 "));
+    // Nothing has displaced this one, so it ends at its deadline.
+    assert_eq!(response(slow.pop().unwrap()), "");
+}
+
+#[test]
+fn sighup_reads_the_cluster_keys_again_and_a_bad_file_changes_nothing() {
+    let folder = Folder::new("keys");
+    let port = Port::reserve().unwrap();
+    folder.run("raftctl cluster-key >old; raftctl cluster-key >new; cp old key");
+    let arguments =
+        format!("--members 3={} -o clients_max=20 --cluster-key-file key", port.address);
+    let mut served = folder.serve(&arguments, "");
+    served.await_log("the member is ready");
+    let accepts = |file: &str| {
+        let key =
+            format!("client-key --cluster shop --name a --role read --cluster-key-file {file}");
+        let status = format!("raftctl status --endpoints {}", port.address);
+        folder.shell(&format!("LIBRAFT_CLIENT_KEY=$(raftctl {key}) {status}")).0
+    };
+    let reload = |served: &Served, change: &str, logged: &str| {
+        folder.run(change);
+        served.kill(libc::SIGHUP);
+        served.await_log(logged);
+        [accepts("old"), accepts("new")]
+    };
+    assert_eq!(reload(&served, "rm key", "keeps its credentials: cannot read key"), [true, false]);
+    assert_eq!(reload(&served, ": >key", "keeps its credentials: `cluster"), [true, false]);
+
+    // This process waits for the directory, and must not take over with the keys of its start.
+    folder.run("cp old key; ln -s 3 shared");
+    let second = folder.serve_as("shop", "shared", &arguments, "");
+    second.await_log("the member is ready");
+    assert_eq!(reload(&served, "cp new key", "keys of this node were replaced"), [false, true]);
+    second.kill(libc::SIGHUP);
+    served.kill(libc::SIGTERM);
+    assert_eq!(served.code(), Some(0));
+    second.await_log("keys of this node were replaced");
+    assert_eq!([accepts("old"), accepts("new")], [false, true]);
+}
+
+#[test]
+fn sighup_reads_the_certificate_again_and_a_bad_file_changes_nothing() {
+    let folder = Folder::new("certificate");
+    let new_key = "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes";
+    folder.run(&format!(
+        "{new_key} -x509 -keyout ca.key -subj /CN=ca -out ca.pem
+         {new_key} -keyout node.key -subj /CN=node -out node.csr
+         echo subjectAltName=URI:libraft://shop/node/3 >node.ext"
+    ));
+    let sign = "openssl x509 -req -in node.csr -CA ca.pem -CAkey ca.key -extfile node.ext";
+    folder.run(&format!("{sign} -days 30 -out node.pem"));
+    let files = "-o certificate=node.pem -o private_key=node.key -o authorities=ca.pem";
+    let served = folder.serve(&format!("--members 3=127.0.0.1:0 {files}"), "");
+    let store = folder.attach();
+    let expiry = || {
+        let metrics = store.metrics().wait().unwrap();
+        let line = metrics.lines().find(|line| line.starts_with("libraft_certificate_exp"));
+        line.unwrap().rsplit_once(' ').unwrap().1.parse::<f64>().unwrap()
+    };
+    let first = expiry();
+    folder.run("echo damaged >node.pem");
+    served.kill(libc::SIGHUP);
+    served.await_log("keeps its credentials: `certificate`");
+    assert_eq!(expiry(), first);
+    folder.run(&format!("{sign} -days 90 -out node.pem"));
+    served.kill(libc::SIGHUP);
+    served.await_log("the certificate of this node was replaced");
+    assert!(expiry() > first);
+}
+
+#[test]
+fn a_rehearsal_has_the_data_of_production_and_cannot_write_to_its_archive() {
+    let folder = Folder::new("rehearsal");
+    let alone = "--members 3=127.0.0.1:0";
+    let production = folder.serve(&format!("{alone} --backup-to archive"), "");
+    production.await_log("the member is ready");
+    folder.run("raftctl put a precious -d 3; raftctl backup -d 3; ln -s archive link");
+    drop(production);
+    let listing = || folder.run("find archive -printf '%p %s %T@\\n' | sort");
+    let before = listing();
+
+    for (cluster, arguments, reason) in [
+        ("drill", "--restore-from archive --backup-to link", "excludes --backup-to"),
+        ("drill", "-o restore_from=archive -o backup_to=archive", "excludes --backup-to"),
+        ("shop", "--restore-from archive", "give a rehearsal another --cluster"),
+    ] {
+        let mut refused = folder.serve_as(cluster, "refused", &format!("{alone} {arguments}"), "");
+        assert_eq!(refused.code(), Some(1), "{arguments}");
+        refused.await_log(reason);
+    }
+    for (directory, source) in [("a", "--restore-from archive"), ("b", "-o restore_from=link")] {
+        let drill = folder.serve_as("drill", directory, &format!("{alone} {source}"), "");
+        drill.await_log("the member is ready");
+        assert!(folder.run(&format!("raftctl get a -d {directory}")).contains("precious"));
+        folder.run(&format!("raftctl put a changed -d {directory}"));
+        for (command, reason) in [
+            ("backup", "no `backup_to`"),
+            ("backup archive", "belongs to another cluster"),
+            ("backups remove 1 --yes", "no `backup_to`"),
+        ] {
+            let (has_succeeded, text) = folder.shell(&format!("raftctl {command} -d {directory}"));
+            assert!(!has_succeeded && text.contains(reason), "{command}: {text}");
+        }
+    }
+    assert_eq!(listing(), before);
+}
+
+#[test]
 fn it_refuses_wrong_options_and_secrets_on_the_command_line() {
     let folder = Folder::new("refusals");
     fs::write(folder.0.join("empty"), "").unwrap();
@@ -218,6 +435,7 @@ fn it_refuses_wrong_options_and_secrets_on_the_command_line() {
         ("-o cluster_key=secret", "other users can read"),
         ("--cluster-key-file missing", "cannot read missing"),
         ("--cluster-key-file empty", "key"),
+        ("--http-address 192.0.2.1:0", "cannot listen on --http-address 192.0.2.1:0"),
     ] {
         let mut served = folder.serve(&format!("--members 3=127.0.0.1:0 {arguments}"), "");
         assert_eq!(served.code(), Some(1), "{arguments}");

@@ -174,6 +174,13 @@ impl Store {
             node.join();
         }
     }
+
+    /// For `raftctl serve`: the node of [`Store::open`], once this process runs it.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn own_node(&self) -> Option<Node> {
+        self.owner.client(false).own_node.get().cloned()
+    }
 }
 
 // Keys.
