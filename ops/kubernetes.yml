@@ -1,10 +1,11 @@
-# Three members of examples/c/kv.c on Kubernetes 1.31 or newer. docs/operations/deployment.md
-# explains this file. The image needs kv, raftctl, sh, sleep and timeout in its PATH.
+# Three members of a store on Kubernetes 1.31 or newer. docs/operations/deployment.md explains this
+# file. Build an image with raftctl, sh, sleep and timeout in its PATH, and choose the storage class
+# of kv-backups.
 #
 #   kubectl create secret generic kv --from-literal=cluster-key="$(raftctl cluster-key)"
 #   kubectl apply -f kubernetes.yml
 
-# Gives each pod the name that the other members dial.
+# Gives each pod the name that the other members and the clients dial.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,16 +17,19 @@ spec:
   selector: {app: kv}
   ports:
     - {name: raft, port: 7001}
+    - {name: http, port: 7002}
 ---
-# Sends clients to the members that are ready. kv does not authenticate its clients.
+# The archive, which all members share. It must survive the loss of their volumes.
 apiVersion: v1
-kind: Service
+kind: PersistentVolumeClaim
 metadata:
-  name: kv-clients
+  name: kv-backups
 spec:
-  selector: {app: kv}
-  ports:
-    - {name: clients, port: 8001}
+  # A network file system, which the user 10001 can write to.
+  storageClassName: nfs
+  accessModes: [ReadWriteMany]
+  resources:
+    requests: {storage: 100Gi}
 ---
 # A pod is evicted only while the two others are ready.
 apiVersion: policy/v1
@@ -59,6 +63,11 @@ spec:
   template:
     metadata:
       labels: {app: kv}
+      # The Prometheus Operator ignores these: give it a PodMonitor for the port `http`.
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "7002"
+        prometheus.io/path: /metrics
     spec:
       # STOP_WAIT_SECONDS for the preStop hook, and then 30 s for `close`.
       terminationGracePeriodSeconds: 90
@@ -80,38 +89,42 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kv
-          image: kv:1.0.0-rc.1
-          # No shell in between, so that kv receives SIGTERM.
-          command: [kv]
-          args: [
-            --node, $(NODE_ID),
-            --directory, $(LIBRAFT_DIRECTORY),
-            --listen, "0.0.0.0:7001",
-            --advertise, "kv-$(NODE_ID).kv:7001",
-            --clients, "0.0.0.0:8001",
+          image: raftctl:1.0.0-rc.1
+          # No shell in between, so that it receives SIGTERM, and SIGHUP as process 1.
+          command: [raftctl, serve]
+          args:
+            - --cluster=kv
+            - --node-id=$(NODE_ID)
             # All members, at every start. An emptied pod rejoins, and cannot form a second group.
-            --member, "1=kv-1.kv:7001",
-            --member, "2=kv-2.kv:7001",
-            --member, "3=kv-3.kv:7001",
-          ]
+            - --members=1=kv-1.$(DOMAIN):7001,2=kv-2.$(DOMAIN):7001,3=kv-3.$(DOMAIN):7001
+            - --listen-address=0.0.0.0:7001
+            - --advertised-address=kv-$(NODE_ID).$(DOMAIN):7001
+            - --cluster-key-file=/etc/kv/cluster-key
+            - --option=clients_max=1000
+            # This port has no authentication.
+            - --http-address=0.0.0.0:7002
+            - --backup-to=/mnt/kv-backups
+            - --option=retained_backups=60
+            - --option=retained_backup_days=30
           env:
             - name: NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            # raftctl reads this too, in the probe and under `kubectl exec`.
-            - {name: LIBRAFT_DIRECTORY, value: /var/lib/kv/raft}
-            - name: LIBRAFT_CLUSTER_KEY
+            - name: NAMESPACE
               valueFrom:
-                secretKeyRef: {name: kv, key: cluster-key}
+                fieldRef: {fieldPath: metadata.namespace}
+            # Clients learn the names of the members, and may be in another namespace.
+            - {name: DOMAIN, value: kv.$(NAMESPACE).svc}
+            # Also for the hook, and for `kubectl exec`.
+            - {name: LIBRAFT_DIRECTORY, value: /var/lib/kv/raft}
             - {name: STOP_WAIT_SECONDS, value: "60"}
           ports:
             - {name: raft, containerPort: 7001}
-            - {name: clients, containerPort: 8001}
+            - {name: http, containerPort: 7002}
           # No liveness or startup probe: a restart does not help if a majority is missing, and
           # would interrupt a long restore.
           readinessProbe:
-            exec:
-              command: [raftctl, ready, --timeout, "4"]
+            httpGet: {path: /ready, port: http}
             timeoutSeconds: 5
             periodSeconds: 5
             # The disruption budget must not count a member that has just failed.
@@ -132,9 +145,16 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kv}
-            # Some commands of raftctl need it, and Java extracts its native library there.
+            - {name: backups, mountPath: /mnt/kv-backups}
+            # Unlike a variable, the file follows changes of the secret.
+            - {name: keys, mountPath: /etc/kv, readOnly: true}
+            # Some commands of raftctl need it.
             - {name: tmp, mountPath: /tmp}
       volumes:
+        - name: backups
+          persistentVolumeClaim: {claimName: kv-backups}
+        - name: keys
+          secret: {secretName: kv, defaultMode: 0440}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     # The default storage class must be a disk that honours syncs, not a network file system.
