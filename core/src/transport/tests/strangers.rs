@@ -48,7 +48,7 @@ impl Authority {
         #[allow(deprecated)] // As in `security`.
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider);
-        let builder = builder.with_safe_default_protocol_versions().unwrap();
+        let builder = builder.with_protocol_versions(&[&rustls::version::TLS13]).unwrap();
         let builder = builder.with_root_certificates(roots);
         let config = match stem {
             None => builder.with_no_client_auth(),
