@@ -1,6 +1,7 @@
 //! What the feature `internals` opens to the bindings, `raftctl` and the tests. It has no stable
 //! interface.
 
+pub use crate::address::S3_SCHEME;
 pub use crate::api::canceller::CallLimits;
 pub use crate::api::control::{self, CallKind, ControlClient, Endpoints, Router};
 pub use crate::api::scheduler::{Completer, Scheduler, SleepFuture};

@@ -18,6 +18,7 @@ macro_rules! internal {
     };
 }
 
+mod address;
 mod api;
 pub mod backup;
 pub mod catalog;
@@ -34,6 +35,7 @@ mod options;
 mod os;
 mod replica;
 mod runtime;
+mod s3;
 mod security;
 mod snapshot;
 pub mod stopped;
@@ -42,6 +44,7 @@ mod transport;
 mod types;
 mod wire;
 
+pub use address::open_storage;
 pub use api::canceller::Canceller;
 pub use api::client::Client;
 pub use api::events::{EventStream, Events};

@@ -69,8 +69,8 @@ pub struct NodeOptions {
     /// `certificate`. Then connections are neither encrypted nor authenticated: anyone who can
     /// reach the port can read and change the data.
     pub insecure_transport: bool,
-    /// The storage for snapshots, instead of `snapshot_directory`: a database, a bucket, or any
-    /// other storage that you implement. Nodes may share a storage, since each uses its own object
+    /// The storage for snapshots, instead of `snapshot_directory`: a path, s3://bucket/prefix, or
+    /// a storage that you implement. Nodes may share a storage, since each uses its own object
     /// names.
     pub snapshot_storage: Option<Arc<dyn Storage>>,
     /// How many bytes of snapshots per second this node may send, to all members together. 0 means
@@ -338,7 +338,7 @@ pub struct GroupOptions {
     pub machine_version: u64,
     /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
     /// backup. Give all members the same archive, and the same options for it. Several groups of a
-    /// cluster may share an archive.
+    /// cluster may share an archive. It is a path, s3://bucket/prefix, or a storage of your own.
     ///
     /// A new group does not form while the archive has backups of it, or cannot be read. It waits
     /// for `raftctl restore` or `raftctl start-empty`.

@@ -6,6 +6,7 @@
 
 pub mod lock;
 pub mod process_local;
+pub(crate) mod roots;
 pub(crate) mod slabs;
 pub(crate) mod spin;
 pub mod stream;

@@ -76,15 +76,27 @@ impl DirectoryStorage {
     /// This call does not touch the disk, so an archive that is out of order keeps no program from
     /// starting. The folder is created when it is first used.
     ///
-    /// **Errors**: `InvalidArgument` for an empty path.
+    /// **Errors**: `InvalidArgument` for an empty path, or one that begins like `s3://`. For that,
+    /// see [`open_storage`](crate::open_storage).
     pub fn at(path: impl AsRef<Path>) -> Result<DirectoryStorage> {
-        let path = path.as_ref();
-        // The program may change the current directory.
-        let path = std::path::absolute(path).map_err(|error| {
-            let message = format!("'{}' cannot be the path of a storage: {error}", path.display());
-            Error::rejected(Code::InvalidArgument, message)
-        })?;
+        let path = DirectoryStorage::absolute_path(path.as_ref())?;
         DirectoryStorage::open(Arc::new(FileSystem::new(path)), FREE_BYTES_MIN)
+    }
+
+    /// Checks the path of a storage, and resolves it: the program may change the current directory.
+    #[doc(hidden)]
+    pub fn absolute_path(path: &Path) -> Result<PathBuf> {
+        let invalid = |message| Error::rejected(Code::InvalidArgument, message);
+        if let Some(scheme) = scheme_of(&path.to_string_lossy()) {
+            // The rest may hold a password.
+            return Err(invalid(format!(
+                "an address that begins with '{scheme}:/' is not a folder; a storage is a path, \
+                 or the text s3://BUCKET/PREFIX"
+            )));
+        }
+        std::path::absolute(path).map_err(|error| {
+            invalid(format!("'{}' cannot be the path of a storage: {error}", path.display()))
+        })
     }
 
     /// Experimental: a storage in the folder `root` of your own file system. Its files are the same
@@ -351,6 +363,14 @@ pub(super) fn check_space(disk: &dyn Disk, free_bytes_min: u64, bytes: usize) ->
 
 fn unsynced_path(path: &Path) -> PathBuf {
     PathBuf::from(format!("{}{UNSYNCED}", path.display()))
+}
+
+/// One slash is enough, because the path types of some languages drop the second. A single letter
+/// is a drive of Windows.
+fn scheme_of(address: &str) -> Option<&str> {
+    let (scheme, _) = address.split_once(":/")?;
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte);
+    (scheme.len() > 1 && scheme.bytes().all(is_allowed)).then_some(scheme)
 }
 
 fn is_block(path: &Path) -> bool {

@@ -15,6 +15,7 @@ use super::messages::{
     ArchiveCall, ControlAnswer, ControlRequest, GroupCommand, GroupDetails, HeldId, HostedReplica,
     HostedReplicas, NodeCommand, NodeSummary,
 };
+use crate::address::{open_storage, S3_SCHEME};
 use crate::api::canceller::Canceller;
 use crate::api::drain::drain;
 use crate::api::group::Group;
@@ -273,6 +274,7 @@ impl RequestContext {
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
         let archive = match directory {
+            Some(address) if address.starts_with(S3_SCHEME) => open_storage(address)?,
             Some(path) => {
                 Arc::new(DirectoryStorage::open(Arc::new(FileSystem::new(path.into())), 0)?)
             }

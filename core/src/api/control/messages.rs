@@ -63,8 +63,8 @@ pub enum ControlRequest {
     Undrain,
     /// `Entry`: the last one in the snapshot.
     Snapshot(GroupId),
-    /// `Backup`. Only a process of the node's host may name a directory. Without one, it goes to
-    /// `backup_to`.
+    /// `Backup`. Only a process of the node's host may name a directory, or a bucket. Without one,
+    /// it goes to `backup_to`.
     Backup {
         group_id: GroupId,
         directory: Option<String>,
