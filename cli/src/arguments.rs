@@ -203,7 +203,7 @@ pub enum CliCommand {
         /// Every group of the cluster, also those of other nodes. A catalog needs no backup
         #[arg(long, conflicts_with = "group")]
         all: bool,
-        /// A directory that the node can write to, in place of the group's `backup_to`
+        /// A directory or s3://BUCKET/PREFIX that the node can write to, in place of `backup_to`
         archive: Option<PathBuf>,
     },
     /// List, verify or remove the backups in an archive

@@ -7,7 +7,8 @@ use std::path::Path;
 use libraft::internals::control::{
     ControlAnswer, ControlRequest, ControlSession, HostedReplica, NodeCommand,
 };
-use libraft::{Backup, Code, Error};
+use libraft::internals::S3_SCHEME;
+use libraft::{Backup, Code, DirectoryStorage, Error};
 use serde_json::{json, Value};
 
 use crate::ask::{ask, group_id};
@@ -35,7 +36,7 @@ pub fn snapshot(group: &GroupTarget) -> CliResult<()> {
 }
 
 pub fn one(group: &GroupTarget, archive: Option<&Path>) -> CliResult<()> {
-    let directory = archive.map(absolute).transpose()?;
+    let directory = archive.map(address_for_node).transpose()?;
     let request = ControlRequest::Backup { group_id: group_id(group)?, directory };
     let backup = back_up(&*session(&group.target.via)?, request).map_err(NodeError)?;
     if group.target.json {
@@ -50,7 +51,7 @@ pub fn one(group: &GroupTarget, archive: Option<&Path>) -> CliResult<()> {
 /// fails the command too, since it may run groups that no other knows of.
 pub fn all(target: &NodeTarget, archive: Option<&Path>) -> CliResult<()> {
     let session = session(&target.via)?;
-    let directory = archive.map(absolute).transpose()?;
+    let directory = archive.map(address_for_node).transpose()?;
     let ReplicaSurvey { replicas, silent } = survey(&session)?;
     let requests = Vec::from_iter(requests(target, replicas, directory)?);
     let mut results = BTreeMap::new();
@@ -88,6 +89,14 @@ pub fn all(target: &NodeTarget, archive: Option<&Path>) -> CliResult<()> {
     let failed_count = failed.len();
     let ids = some_of(&failed);
     Err(CheckResult(format!("{failed_count} of {count} groups were not backed up: {ids}")).into())
+}
+
+/// The node opens the archive, with its own environment and from another current directory.
+fn address_for_node(archive: &Path) -> CliResult<String> {
+    match archive.to_str() {
+        Some(address) if address.starts_with(S3_SCHEME) => Ok(address.to_string()),
+        _ => absolute(&DirectoryStorage::absolute_path(archive)?),
+    }
 }
 
 /// What to ask for each group of the cluster, apart from the catalog.

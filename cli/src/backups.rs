@@ -2,13 +2,14 @@
 //! of a running node.
 
 use std::io::{IsTerminal, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 use libraft::backup::{self, Archive};
 use libraft::internals::control::{ArchiveCall, ControlAnswer, ControlRequest, ControlSession};
-use libraft::{Backup, Code, DirectoryStorage, Error, Storage};
+use libraft::internals::S3_SCHEME;
+use libraft::{Backup, Code, Error, Storage};
 use serde_json::{json, Value};
 
 use crate::ask::group_id;
@@ -39,7 +40,7 @@ pub enum BackupsSubcommand {
 
 #[derive(Args)]
 pub struct ArchiveTarget {
-    /// The directory of the archive; without it, the `backup_to` of a running node
+    /// A directory, or s3://BUCKET/PREFIX; without it, the `backup_to` of a running node
     archive: Option<PathBuf>,
     /// The data directory of that node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
@@ -64,24 +65,29 @@ pub fn run(command: BackupsSubcommand) -> CliResult<()> {
 }
 
 impl ArchiveTarget {
-    fn open(&self) -> CliResult<Box<dyn Storage>> {
+    fn open(&self) -> CliResult<Arc<dyn Storage>> {
         match (&self.archive, &self.directory) {
-            (Some(path), _) => match std::fs::metadata(path.join("backups")) {
-                Ok(_) => Ok(Box::new(DirectoryStorage::at(path)?)),
-                Err(error) => {
-                    let path = path.display();
-                    Err(format!("{path} is not an archive: its folder `backups`: {error}").into())
-                }
-            },
+            (Some(address), _) => open_archive(address),
             (None, None) if self.endpoints.is_empty() => {
                 Err("name an archive, or a running node with --directory".into())
             }
             (None, directory) => {
                 let via = Via { directory: directory.clone(), endpoints: self.endpoints.clone() };
-                Ok(Box::new(NodeArchive::of(&via, self.group)?))
+                Ok(Arc::new(NodeArchive::of(&via, self.group)?))
             }
         }
     }
+}
+
+/// A mistyped path must not become an empty archive.
+fn open_archive(address: &Path) -> CliResult<Arc<dyn Storage>> {
+    let storage = libraft::open_storage(address)?;
+    let name = address.to_string_lossy();
+    if !name.starts_with(S3_SCHEME) {
+        std::fs::metadata(address.join("backups"))
+            .map_err(|error| format!("{name} is not an archive: its folder `backups`: {error}"))?;
+    }
+    Ok(storage)
 }
 
 /// The `backup_to` of a running node, which raftctl reaches through a control connection.

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use clap::Args;
 use libraft::backup::Archive;
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
-use libraft::{Credentials, DirectoryStorage, GroupOptions, InitialMember, NodeOptions};
+use libraft::{Credentials, GroupOptions, InitialMember, NodeOptions};
 use libraft::{Health, Node, ProblemKind, Storage, Store};
 use libraft_shared::{Argument, Language, Options, Value};
 
@@ -65,7 +65,7 @@ pub struct ServeArguments {
     /// Serve /metrics, /health and /ready on this address, without authentication
     #[arg(long, value_name = "ADDRESS")]
     http_address: Option<String>,
-    /// The archive for scheduled backups, and for a restore
+    /// The archive for scheduled backups and for a restore: a directory, or s3://BUCKET/PREFIX
     ///
     /// Set the schedule and the retention with --option, such as `backup_interval_ms=10000`.
     #[arg(long, value_name = "ARCHIVE")]
@@ -246,7 +246,7 @@ impl ServeArguments {
 }
 
 fn archive(address: &str) -> CliResult<Arc<dyn Storage>> {
-    Ok(Arc::new(DirectoryStorage::at(address)?))
+    Ok(libraft::open_storage(address)?)
 }
 
 /// A command line has no types, so the option gets the reading of `text` that fits it.
