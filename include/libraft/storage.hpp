@@ -127,7 +127,7 @@ struct StorageCallbacks {
 
 }  // namespace detail
 
-/// A storage that nodes share: one of the program's, or one that open_directory_storage opened.
+/// A storage that nodes share: one of the program's, a directory, or a bucket.
 /// Copies refer to the same storage, which lives until the last user has released it.
 class SharedStorage {
  public:
@@ -150,6 +150,15 @@ class SharedStorage {
     }
   }
 
+  /// Opens a path, or "s3://bucket/prefix". Throws the errors that open_directory_storage returns.
+  template <typename Text,
+            typename = std::enable_if_t<std::is_convertible_v<const Text &, std::string> &&
+                                        !std::is_null_pointer_v<Text>>>
+  SharedStorage(const Text &address) {
+    const std::string text = address;
+    *this = detail::fetched<SharedStorage>(libraft_storage_open_directory, text.c_str()).value();
+  }
+
   /// Takes ownership of a handle of the C API.
   explicit SharedStorage(libraft_storage *handle) : handle_(handle, libraft_storage_free) {}
 
@@ -161,7 +170,8 @@ class SharedStorage {
 };
 
 /// Opens a storage that keeps each object in a file below the directory `path`, which is created
-/// when it is first used. Several nodes and processes may use it at the same time.
+/// when it is first used. Several nodes and processes may use it at the same time. A `path` of the
+/// form `s3://bucket/prefix` opens that bucket instead. Any other scheme is refused.
 inline Result<SharedStorage> open_directory_storage(const std::string &path) {
   return detail::fetched<SharedStorage>(libraft_storage_open_directory, path.c_str());
 }

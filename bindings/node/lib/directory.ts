@@ -1,6 +1,5 @@
 /** The ready-made storage. */
 
-import { resolve } from 'node:path';
 import { call, submit } from './call';
 import { Handle } from './handle';
 import type { Storage } from './storage';
@@ -15,8 +14,7 @@ import type { Storage } from './storage';
 export class DirectoryStorage extends Handle implements Storage {
   /** The directory is created when it is first used. */
   constructor(path: string) {
-    // The program may change its current directory later.
-    super(call<Handle>('Storage.open_directory', [path && resolve(path)]).external);
+    super(call<Handle>('Storage.open_directory', [path]).external);
   }
 
   put(name: string, data: Uint8Array): Promise<void> {

@@ -201,9 +201,18 @@ impl<T: FromArgument> FromArgument for Vec<T> {
 
 impl<T: Class> FromArgument for T {
     fn from_argument(argument: Argument) -> Result<T, Refusal> {
+        if let (Some(open), Value::Text(_) | Value::Path(_)) = (T::OPEN, &argument.value) {
+            return Ok(open(argument.read()?)?);
+        }
         let object = if let Value::Object(object) = &argument.value { object.get() } else { None };
         object.cloned().ok_or_else(|| argument.wrong_type(&format!("a {}", T::NAME)))
     }
+}
+
+impl Class for Storage {
+    const NAME: &str = "Storage";
+    const OPEN: Option<fn(PathBuf) -> libraft::Result<Storage>> =
+        Some(|address| Ok(Storage { inner: libraft::open_storage(address)? }));
 }
 
 impl FromArgument for Arc<dyn libraft::Storage> {

@@ -77,6 +77,8 @@ impl Shape {
 /// A type whose values a program holds by reference, such as a group.
 pub trait Class: Clone + Send + Sync + 'static {
     const NAME: &'static str;
+    /// Opens a value of a class that may also be given as text or as a path.
+    const OPEN: Option<fn(PathBuf) -> libraft::Result<Self>> = None;
 }
 
 impl Class for Arc<dyn Connector> {

@@ -5,7 +5,6 @@ use std::ffi::{c_char, c_void, CString};
 use std::sync::Arc;
 
 use libraft::internals::lock::Mutex;
-use libraft::internals::snapshot::DirectoryStorage;
 use libraft::internals::storage::{Storage, OBJECT_BYTES_MAX};
 use libraft::{Cancellation, Code, Error, Result};
 use libraft_shared::calls;
@@ -143,7 +142,9 @@ fn check(callbacks: &libraft_storage_callbacks) -> Result<()> {
 }
 
 /// Opens a storage that keeps each object in a file below the directory `path`, which is created
-/// when it is first used. It leaves 32 MiB of the disk free. Blocks.
+/// when it is first used. It leaves 32 MiB of the disk free. A `path` of the form
+/// `s3://bucket/prefix` opens that bucket instead, with the environment variables of AWS. Any other
+/// scheme is refused. Blocks.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_storage_open_directory(
     path: *const c_char,
@@ -156,7 +157,7 @@ pub unsafe extern "C" fn libraft_storage_open_directory(
             let out = Out::required(storage, "storage")?;
             let path = boundary::required_path(path, "path")?;
             callback::refuse_to_block("libraft_storage_open_directory")?;
-            let storage = Arc::new(DirectoryStorage::at(path)?);
+            let storage = libraft::open_storage(path)?;
             out.set(handle::insert(calls::Storage { inner: storage })?);
             Ok(())
         })

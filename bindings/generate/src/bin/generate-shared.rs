@@ -45,7 +45,8 @@ fn dispatch(interface: &Interface) -> String {
                     fn from_argument(argument: Argument) -> Result<{name}, Refusal> {{
                         decode({name:?}, argument).map({name}) }} }}\n"
             );
-        } else {
+        } else if name != "Storage" {
+            // That one also opens an address, so `argument.rs` has it.
             out += &format!("\nimpl Class for {name} {{ const NAME: &str = {name:?}; }}\n");
         }
     }

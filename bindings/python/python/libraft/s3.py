@@ -1,6 +1,7 @@
 """A storage in a bucket of Amazon S3, or of a server with the same interface.
 
-It needs boto3: `pip install "libraft[s3]"`.
+The text `s3://bucket/prefix` is such a storage too, with credentials from the environment. This
+module is for the other credentials of boto3, which it needs: `pip install "libraft[s3]"`.
 """
 
 from collections.abc import Iterator

@@ -1,7 +1,7 @@
 """Storages: where snapshots and backups are kept.
 
-`DirectoryStorage` and `libraft.s3.S3Storage` are ready-made. For another place, derive a class from
-`Storage`. Pass an object to a group as `backup_to`, or to `Node.open` as `snapshot_storage`.
+Pass one to a group as `backup_to`, or to `Node.open` as `snapshot_storage`: a path, the text
+`s3://bucket/prefix`, or an object. For another place, derive a class from `Storage`.
 """
 
 import abc
@@ -69,6 +69,7 @@ class DirectoryStorage(Storage):
     """
 
     def __init__(self, path: "str | os.PathLike[str]") -> None:
+        call("Storage.open_directory", os.fspath(path) or ".")  # abspath would hide a scheme
         self._path = os.path.abspath(path)
         self._handles: dict[int, Handle] = {}
         self._handle()

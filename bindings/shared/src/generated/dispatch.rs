@@ -762,10 +762,6 @@ impl Class for QueryWatch {
     const NAME: &str = "QueryWatch";
 }
 
-impl Class for Storage {
-    const NAME: &str = "Storage";
-}
-
 impl Class for Store {
     const NAME: &str = "Store";
 }

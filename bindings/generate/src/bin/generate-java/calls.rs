@@ -78,13 +78,13 @@ fn overloads(call: &Call) -> Vec<String> {
         methods.extend([count, 1, 0].map(|texts| method(call, &all[..count], texts, false)));
     }
     if call.takes_time && !call.is_method {
-        methods.push(method(call, all, 0, true));
+        methods.extend([1, 0].map(|texts| method(call, all, texts, true)));
     }
     methods.dedup();
     methods
 }
 
-/// The first `texts` parameters take text in place of bytes.
+/// The first `texts` parameters take text in place of bytes or a storage.
 fn method(call: &Call, parameters: &[Field], texts: usize, has_timeout: bool) -> String {
     let mut declared = Vec::new();
     let mut tags = Vec::new();
@@ -123,6 +123,7 @@ fn describe(field: &Field, in_java: &str) -> String {
     match &field.ty {
         ty if ty.is(&Type::AnyLease) => "the id of a lease".to_string(),
         ty if ty.is(&Type::Bytes) && in_java == "String" => "text, stored as UTF-8".to_string(),
+        Type::Storage if in_java == "String" => "a path, or {@code s3://bucket/prefix}".to_string(),
         ty if ty.is(&Type::Bytes) => "bytes, which are copied".to_string(),
         _ if ["to", "after", "from_node", "to_node"].contains(&&*field.name) => "see above".into(),
         _ => format!("the {}", field.name.replace('_', " ")),

@@ -47,10 +47,10 @@ pub fn boxed(of: &Type) -> String {
 }
 
 /// The type of a parameter. An optional one is left out by an overload.
-pub fn parameter(of: &Type, bytes_as_text: bool) -> String {
+pub fn parameter(of: &Type, as_text: bool) -> String {
     match of {
-        Type::Optional(inner) => parameter(inner, bytes_as_text),
-        Type::Bytes if bytes_as_text => "String".to_string(),
+        Type::Optional(inner) => parameter(inner, as_text),
+        Type::Bytes | Type::Storage if as_text => "String".to_string(),
         Type::List(item) if matches!(**item, Type::Class(_)) => result(item) + "...",
         other => result(other),
     }

@@ -77,6 +77,7 @@ fn argument_type(of: &Type) -> String {
         Type::Id => "Id".into(),
         Type::Signed => "bigint | number".into(),
         Type::Bytes => "Bytes".into(),
+        Type::Storage => "Storage | string".into(),
         Type::Optional(inner) => argument_type(inner) + " | undefined",
         Type::List(item) => format!("readonly {}", array(argument_type(item))),
         other => result_type(other),

@@ -82,7 +82,7 @@ pub fn argument_type(name: &str, of: &Type) -> String {
         Type::AnyLease => "Lease | AsyncLease | Lock | AsyncLock | int".into(),
         Type::QueryPosition => "records.QueryAnswer | tuple[str, int]".into(),
         Type::InitialMembers => "Mapping[int, str]".into(),
-        Type::Storage => "Storage".into(),
+        Type::Storage => "Storage | str | os.PathLike[str]".into(),
         Type::Connector => "Callable[[int, str], socket.socket]".into(),
         other => result_type(other, ""),
     }
