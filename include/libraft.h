@@ -2252,7 +2252,9 @@ int32_t libraft_storage_open(const struct libraft_storage_callbacks *callbacks,
                              struct libraft_storage **storage, struct libraft_error **error);
 
 // Opens a storage that keeps each object in a file below the directory `path`, which is created
-// when it is first used. It leaves 32 MiB of the disk free. Blocks.
+// when it is first used. It leaves 32 MiB of the disk free. A `path` of the form
+// `s3://bucket/prefix` opens that bucket instead, with the environment variables of AWS. Any other
+// scheme is refused. Blocks.
 LIBRAFT_NODISCARD
 int32_t libraft_storage_open_directory(const char *path, struct libraft_storage **storage,
                                        struct libraft_error **error);

@@ -77,7 +77,7 @@ export function generateClientKey(
  * do not count. Fails with `CORRUPTED`, or as the archive does. By default the call has no timeout.
  */
 export function findBackup(
-  archive: Storage,
+  archive: Storage | string,
   groupId: Id,
   options?: FindOptions & CallOptions,
 ): Promise<Backup | undefined> {
@@ -85,7 +85,7 @@ export function findBackup(
 }
 
 /** Lists all backups in an archive. By default the call has no timeout. */
-export function listBackups(archive: Storage, options?: CallOptions): Promise<BackupList> {
+export function listBackups(archive: Storage | string, options?: CallOptions): Promise<BackupList> {
   return submit('list_backups', [archive], options);
 }
 
@@ -94,7 +94,7 @@ export function listBackups(archive: Storage, options?: CallOptions): Promise<Ba
  * of its chains. Fails with `NOT_FOUND` if there are none. By default the call has no timeout.
  */
 export function removeBackups(
-  archive: Storage,
+  archive: Storage | string,
   folder: string,
   options?: CallOptions,
 ): Promise<void> {
@@ -289,7 +289,7 @@ export abstract class GroupCalls extends Handle {
    *
    * A failed backup does not harm the group. By default one that makes progress has no timeout.
    */
-  backup(archive: Storage, options?: CallOptions): Promise<Backup> {
+  backup(archive: Storage | string, options?: CallOptions): Promise<Backup> {
     return submit('Group.backup', [this, archive], options);
   }
 

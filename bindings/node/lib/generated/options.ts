@@ -84,10 +84,10 @@ export interface NodeOptions {
    */
   insecureTransport?: boolean | undefined;
   /**
-   * The storage for snapshots, instead of `snapshotDirectory`: a database, a bucket, or any other
+   * The storage for snapshots, instead of `snapshotDirectory`: a path, s3://bucket/prefix, or a
    * storage that you implement. Nodes may share a storage, since each uses its own object names.
    */
-  snapshotStorage?: Storage | undefined;
+  snapshotStorage?: Storage | string | undefined;
   /**
    * How many bytes of snapshots per second this node may send, to all members together. 0 means no
    * limit. By default 0.
@@ -300,7 +300,7 @@ export interface GroupOptions {
    * `backupTo` is a different one. To restore a group from its own `backupTo`, use `raftctl
    * restore` instead.
    */
-  restoreFrom?: Storage | undefined;
+  restoreFrom?: Storage | string | undefined;
   /**
    * An automatic snapshot is taken when the last one is this old and entries have been applied
    * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
@@ -349,12 +349,12 @@ export interface GroupOptions {
   /**
    * The leader backs up the group to this archive every `backupIntervalMs`, and verifies each
    * backup. Give all members the same archive, and the same options for it. Several groups of a
-   * cluster may share an archive.
+   * cluster may share an archive. It is a path, s3://bucket/prefix, or a storage of your own.
    *
    * A new group does not form while the archive has backups of it, or cannot be read. It waits for
    * `raftctl restore` or `raftctl start-empty`.
    */
-  backupTo?: Storage | undefined;
+  backupTo?: Storage | string | undefined;
   /**
    * How often the group is backed up to `backupTo`. Nothing is added while the state does not
    * change. By default 60 min; from 1 ms to 365 days.

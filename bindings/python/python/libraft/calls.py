@@ -43,7 +43,7 @@ class Node(idioms.NodeIdioms):
         segments_max: int = 8,
         free_bytes_min: int = 67108864,
         insecure_transport: bool = False,
-        snapshot_storage: Storage | None = None,
+        snapshot_storage: Storage | str | os.PathLike[str] | None = None,
         snapshot_send_bytes_per_second: int = 0,
         snapshot_receive_bytes_per_second: int = 0,
         log_directory: str | os.PathLike[str] | None = None,
@@ -106,9 +106,9 @@ class Node(idioms.NodeIdioms):
                 `cluster_key` or `certificate`. Then connections are neither encrypted nor
                 authenticated: anyone who can reach the port can read and change the data. By
                 default False.
-            snapshot_storage: The storage for snapshots, instead of `snapshot_directory`: a
-                database, a bucket, or any other storage that you implement. Nodes may share a
-                storage, since each uses its own object names.
+            snapshot_storage: The storage for snapshots, instead of `snapshot_directory`: a path,
+                s3://bucket/prefix, or a storage that you implement. Nodes may share a storage,
+                since each uses its own object names.
             snapshot_send_bytes_per_second: How many bytes of snapshots per second this node may
                 send, to all members together. 0 means no limit. By default 0.
             snapshot_receive_bytes_per_second: How many bytes of snapshots per second this node may
@@ -206,7 +206,7 @@ class Node(idioms.NodeIdioms):
         snapshot_transfer_timeout_ms: int | timedelta = 600000,
         snapshot_restore_timeout_ms: int | timedelta = 600000,
         priority: int = 0,
-        restore_from: Storage | None = None,
+        restore_from: Storage | str | os.PathLike[str] | None = None,
         snapshot_interval_ms: int | timedelta = 0,
         state_comparison_interval_ms: int | timedelta = 0,
         snapshot_reuse_state: bool = False,
@@ -214,7 +214,7 @@ class Node(idioms.NodeIdioms):
         standby_after_ms: int | timedelta = 0,
         member_text: str | None = None,
         machine_version: int = 0,
-        backup_to: Storage | None = None,
+        backup_to: Storage | str | os.PathLike[str] | None = None,
         backup_interval_ms: int | timedelta = 3600000,
         retained_backups: int = 0,
         retained_backup_days: int = 0,
@@ -313,9 +313,10 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive. A new group does not form
-                while the archive has backups of it, or cannot be read. It waits for `raftctl
-                restore` or `raftctl start-empty`.
+                it. Several groups of a cluster may share an archive. It is a path,
+                s3://bucket/prefix, or a storage of your own. A new group does not form while the
+                archive has backups of it, or cannot be read. It waits for `raftctl restore` or
+                `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
             retained_backups: At least this many of the newest backups stay in `backup_to`. Older
@@ -380,7 +381,7 @@ class Node(idioms.NodeIdioms):
         snapshot_transfer_timeout_ms: int | timedelta = 600000,
         snapshot_restore_timeout_ms: int | timedelta = 600000,
         priority: int = 0,
-        restore_from: Storage | None = None,
+        restore_from: Storage | str | os.PathLike[str] | None = None,
         snapshot_interval_ms: int | timedelta = 0,
         state_comparison_interval_ms: int | timedelta = 0,
         snapshot_reuse_state: bool = False,
@@ -388,7 +389,7 @@ class Node(idioms.NodeIdioms):
         standby_after_ms: int | timedelta = 0,
         member_text: str | None = None,
         machine_version: int = 0,
-        backup_to: Storage | None = None,
+        backup_to: Storage | str | os.PathLike[str] | None = None,
         backup_interval_ms: int | timedelta = 3600000,
         retained_backups: int = 0,
         retained_backup_days: int = 0,
@@ -487,9 +488,10 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive. A new group does not form
-                while the archive has backups of it, or cannot be read. It waits for `raftctl
-                restore` or `raftctl start-empty`.
+                it. Several groups of a cluster may share an archive. It is a path,
+                s3://bucket/prefix, or a storage of your own. A new group does not form while the
+                archive has backups of it, or cannot be read. It waits for `raftctl restore` or
+                `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
             retained_backups: At least this many of the newest backups stay in `backup_to`. Older
@@ -553,7 +555,7 @@ class Node(idioms.NodeIdioms):
         snapshot_transfer_timeout_ms: int | timedelta = 600000,
         snapshot_restore_timeout_ms: int | timedelta = 600000,
         priority: int = 0,
-        restore_from: Storage | None = None,
+        restore_from: Storage | str | os.PathLike[str] | None = None,
         snapshot_interval_ms: int | timedelta = 0,
         state_comparison_interval_ms: int | timedelta = 0,
         snapshot_reuse_state: bool = False,
@@ -561,7 +563,7 @@ class Node(idioms.NodeIdioms):
         standby_after_ms: int | timedelta = 0,
         member_text: str | None = None,
         machine_version: int = 0,
-        backup_to: Storage | None = None,
+        backup_to: Storage | str | os.PathLike[str] | None = None,
         backup_interval_ms: int | timedelta = 3600000,
         retained_backups: int = 0,
         retained_backup_days: int = 0,
@@ -657,9 +659,10 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive. A new group does not form
-                while the archive has backups of it, or cannot be read. It waits for `raftctl
-                restore` or `raftctl start-empty`.
+                it. Several groups of a cluster may share an archive. It is a path,
+                s3://bucket/prefix, or a storage of your own. A new group does not form while the
+                archive has backups of it, or cannot be read. It waits for `raftctl restore` or
+                `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
             retained_backups: At least this many of the newest backups stay in `backup_to`. Older
@@ -882,7 +885,7 @@ class Group(idioms.GroupIdioms):
 
     def backup(
         self,
-        archive: Storage,
+        archive: Storage | str | os.PathLike[str],
         *,
         timeout: Duration | None = DEFAULT,
     ) -> Future[records.Backup]:
@@ -2523,7 +2526,7 @@ def generate_client_key(
 
 
 def find_backup(
-    archive: Storage,
+    archive: Storage | str | os.PathLike[str],
     group_id: int,
     *,
     before_seconds: int = 0,
@@ -2543,12 +2546,21 @@ def find_backup(
     return run("find_backup", timeout, archive, group_id, options)
 
 
-def list_backups(archive: Storage, *, timeout: Duration | None = DEFAULT) -> records.BackupList:
+def list_backups(
+    archive: Storage | str | os.PathLike[str],
+    *,
+    timeout: Duration | None = DEFAULT,
+) -> records.BackupList:
     """Lists all backups in an archive. By default the call has no timeout."""
     return run("list_backups", timeout, archive)
 
 
-def remove_backups(archive: Storage, folder: str, *, timeout: Duration | None = DEFAULT) -> None:
+def remove_backups(
+    archive: Storage | str | os.PathLike[str],
+    folder: str,
+    *,
+    timeout: Duration | None = DEFAULT,
+) -> None:
     """Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id
     for all of its chains. Fails with Code.NOT_FOUND if there are none. By default the call has
     no timeout.

@@ -188,6 +188,21 @@ abstract class GroupCalls extends NativeObject {
      * <p>A failed backup does not harm the group. By default one that makes progress has no
      * timeout.
      *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @return the call, which has begun
+     */
+    public Pending<Backup> backup(String archive) {
+        return handle.submit("Group.backup", Backup::read, archive);
+    }
+
+    /**
+     * Backs up the state to {@code archive} while the group runs, from any replica. The backup
+     * includes every entry that was committed before the call. Only data that the archive lacks
+     * is written, and an archive may hold backups of many groups.
+     *
+     * <p>A failed backup does not harm the group. By default one that makes progress has no
+     * timeout.
+     *
      * @param archive the archive
      * @return the call, which has begun
      */

@@ -231,6 +231,20 @@ public final class GroupOptions extends Options {
      * @param restoreFrom the value
      * @return this
      */
+    public GroupOptions restoreFrom(String restoreFrom) {
+        set("restoreFrom", restoreFrom);
+        return this;
+    }
+
+    /**
+     * A new group begins with the newest backup in this archive, which may be of another
+     * cluster. Give it to all initial members. It is ignored once the group exists, or if the
+     * newest backup in {@code backupTo} is a different one. To restore a group from its own
+     * {@code backupTo}, use {@code raftctl restore} instead.
+     *
+     * @param restoreFrom the value
+     * @return this
+     */
     public GroupOptions restoreFrom(Storage restoreFrom) {
         set("restoreFrom", restoreFrom);
         return this;
@@ -334,7 +348,25 @@ public final class GroupOptions extends Options {
     /**
      * The leader backs up the group to this archive every {@code backupInterval}, and verifies
      * each backup. Give all members the same archive, and the same options for it. Several
-     * groups of a cluster may share an archive.
+     * groups of a cluster may share an archive. It is a path, s3://bucket/prefix, or a storage
+     * of your own.
+     *
+     * <p>A new group does not form while the archive has backups of it, or cannot be read. It
+     * waits for {@code raftctl restore} or {@code raftctl start-empty}.
+     *
+     * @param backupTo the value
+     * @return this
+     */
+    public GroupOptions backupTo(String backupTo) {
+        set("backupTo", backupTo);
+        return this;
+    }
+
+    /**
+     * The leader backs up the group to this archive every {@code backupInterval}, and verifies
+     * each backup. Give all members the same archive, and the same options for it. Several
+     * groups of a cluster may share an archive. It is a path, s3://bucket/prefix, or a storage
+     * of your own.
      *
      * <p>A new group does not form while the archive has backups of it, or cannot be read. It
      * waits for {@code raftctl restore} or {@code raftctl start-empty}.

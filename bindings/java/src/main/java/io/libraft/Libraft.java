@@ -66,6 +66,20 @@ public final class Libraft {
      * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
      * default the call has no timeout.
      *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @param groupId the group id
+     * @return the call, which has begun
+     */
+    public static Pending<Optional<Backup>> findBackup(String archive, long groupId) {
+        return Handle.NONE.submit(
+                "find_backup", in -> in.readOptional(Backup::read), archive, groupId);
+    }
+
+    /**
+     * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+     * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
+     * default the call has no timeout.
+     *
      * @param archive the archive
      * @param groupId the group id
      * @return the call, which has begun
@@ -73,6 +87,22 @@ public final class Libraft {
     public static Pending<Optional<Backup>> findBackup(Storage archive, long groupId) {
         return Handle.NONE.submit(
                 "find_backup", in -> in.readOptional(Backup::read), archive, groupId);
+    }
+
+    /**
+     * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+     * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
+     * default the call has no timeout.
+     *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @param groupId the group id
+     * @param options the options
+     * @return the call, which has begun
+     */
+    public static Pending<Optional<Backup>> findBackup(
+            String archive, long groupId, FindOptions options) {
+        return Handle.NONE.submit(
+                "find_backup", in -> in.readOptional(Backup::read), archive, groupId, options);
     }
 
     /**
@@ -96,6 +126,23 @@ public final class Libraft {
      * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
      * default the call has no timeout.
      *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @param groupId the group id
+     * @param options the options
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<Optional<Backup>> findBackup(
+            String archive, long groupId, FindOptions options, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit(
+                "find_backup", in -> in.readOptional(Backup::read), archive, groupId, options);
+    }
+
+    /**
+     * Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+     * deleted do not count. Fails with {@link ErrorCode#CORRUPTED}, or as the archive does. By
+     * default the call has no timeout.
+     *
      * @param archive the archive
      * @param groupId the group id
      * @param options the options
@@ -111,11 +158,32 @@ public final class Libraft {
     /**
      * Lists all backups in an archive. By default the call has no timeout.
      *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @return the call, which has begun
+     */
+    public static Pending<BackupList> listBackups(String archive) {
+        return Handle.NONE.submit("list_backups", BackupList::read, archive);
+    }
+
+    /**
+     * Lists all backups in an archive. By default the call has no timeout.
+     *
      * @param archive the archive
      * @return the call, which has begun
      */
     public static Pending<BackupList> listBackups(Storage archive) {
         return Handle.NONE.submit("list_backups", BackupList::read, archive);
+    }
+
+    /**
+     * Lists all backups in an archive. By default the call has no timeout.
+     *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<BackupList> listBackups(String archive, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit("list_backups", BackupList::read, archive);
     }
 
     /**
@@ -134,12 +202,40 @@ public final class Libraft {
      * group's id for all of its chains. Fails with {@link ErrorCode#NOT_FOUND} if there are
      * none. By default the call has no timeout.
      *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @param folder the folder
+     * @return the call, which has begun
+     */
+    public static Pending<Void> removeBackups(String archive, String folder) {
+        return Handle.NONE.submit("remove_backups", ValueReader::readVoid, archive, folder);
+    }
+
+    /**
+     * Removes all backups in a folder of an archive: the {@code chain} of a backup, or a
+     * group's id for all of its chains. Fails with {@link ErrorCode#NOT_FOUND} if there are
+     * none. By default the call has no timeout.
+     *
      * @param archive the archive
      * @param folder the folder
      * @return the call, which has begun
      */
     public static Pending<Void> removeBackups(Storage archive, String folder) {
         return Handle.NONE.submit("remove_backups", ValueReader::readVoid, archive, folder);
+    }
+
+    /**
+     * Removes all backups in a folder of an archive: the {@code chain} of a backup, or a
+     * group's id for all of its chains. Fails with {@link ErrorCode#NOT_FOUND} if there are
+     * none. By default the call has no timeout.
+     *
+     * @param archive a path, or {@code s3://bucket/prefix}
+     * @param folder the folder
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<Void> removeBackups(String archive, String folder, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit(
+                "remove_backups", ValueReader::readVoid, archive, folder);
     }
 
     /**

@@ -165,9 +165,22 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * The storage for snapshots, instead of {@code snapshotDirectory}: a database, a bucket, or
-     * any other storage that you implement. Nodes may share a storage, since each uses its own
-     * object names.
+     * The storage for snapshots, instead of {@code snapshotDirectory}: a path,
+     * s3://bucket/prefix, or a storage that you implement. Nodes may share a storage, since
+     * each uses its own object names.
+     *
+     * @param snapshotStorage the value
+     * @return this
+     */
+    public NodeOptions snapshotStorage(String snapshotStorage) {
+        set("snapshotStorage", snapshotStorage);
+        return this;
+    }
+
+    /**
+     * The storage for snapshots, instead of {@code snapshotDirectory}: a path,
+     * s3://bucket/prefix, or a storage that you implement. Nodes may share a storage, since
+     * each uses its own object names.
      *
      * @param snapshotStorage the value
      * @return this
