@@ -61,6 +61,17 @@ TEST_CASE("a backup in the program's storage is found, restored and removed") {
   CHECK(done(libraft::list_backups(archive)).backups.empty());
 }
 
+TEST_CASE("an address is a storage, unless its scheme is unknown") {
+  const std::string archive = fresh_directory();
+  World world;
+  done(world.group.propose("x"));
+  done(world.group.backup(archive));
+  CHECK(done(libraft::list_backups(archive.c_str())).backups.size() == 1);
+  const libraft::Error no_bucket = libraft::open_directory_storage("s3://").error();
+  CHECK(no_bucket.message().find("a storage in S3") != std::string::npos);
+  CHECK(libraft::open_directory_storage("gs://b").error().code() == Code::invalid_argument);
+}
+
 TEST_CASE("a storage fails a snapshot with its error, and learns that a call is cancelled") {
   static Gate putting, cancelled;  // a call may outlive its node
   const auto storage = std::make_shared<Objects>();

@@ -104,6 +104,15 @@ test('the ready-made storage keeps snapshots in its directory, also behind one o
   await group.takeSnapshot();
 });
 
+test('an address is a storage, unless its scheme is unknown', async (t) => {
+  const directory = join(folder(t), 'snapshots');
+  const path = await saved(t, directory);
+  assert.deepEqual((await openWith(path, new DirectoryStorage(directory))).machine.texts, ['a']);
+  assert.match((await errorOf(findBackup('s3://', 1n))).message, /a storage in S3/);
+  assert.match((await errorOf(findBackup('gs://bucket', 1n))).message, /is not a folder/);
+  assert.throws(() => new DirectoryStorage('s3://bucket'), /is not a folder/);
+});
+
 test('a list may have more names than were asked for', async (t) => {
   const storage = new MemoryStorage();
   storage.objects.set('x', Buffer.from('of somebody else'));

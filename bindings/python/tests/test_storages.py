@@ -130,6 +130,19 @@ def test_an_awaitable_does_not_pass_for_a_stored_object(open_node: OpenNode) -> 
         group.take_snapshot().result()
 
 
+def test_a_path_is_a_storage_and_another_scheme_is_refused(
+    group: libraft.Group, tmp_path: Path
+) -> None:
+    group.propose(b"x").result()
+    backup = group.backup(tmp_path / "archive").result()
+    assert libraft.list_backups(str(tmp_path / "archive")).backups == [backup]
+    for address in ("gs://bucket", Path("s3://bucket")):
+        with fails(libraft.Code.INVALID_ARGUMENT, "is not a folder"):
+            libraft.list_backups(address)
+    with fails(libraft.Code.INVALID_ARGUMENT, "is not a folder"):
+        libraft.DirectoryStorage("s3://bucket")
+
+
 def test_a_directory_can_be_used_by_the_storage_of_a_program(
     open_node: OpenNode, tmp_path: Path
 ) -> None:

@@ -120,6 +120,21 @@ class StorageTest {
     }
 
     @Test
+    void anAddressIsAStorageUnlessItsSchemeIsUnknown() throws Exception {
+        Path files = OneNode.folder();
+        NodeOptions options = OneNode.options(OneNode.folder()).snapshotStorage(files.toString());
+        try (Node node = Node.open(options)) {
+            Group group = start(node, new Ledger());
+            propose(group, "a");
+            OneNode.await(group.takeSnapshot());
+        }
+        assertFalse(Storage.directory(files).list("snapshots/").isEmpty());
+        assertFails(
+                ErrorCode.INVALID_ARGUMENT, () -> OneNode.await(Libraft.listBackups("gs://b")));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> Storage.directory(Path.of("s3://b")));
+    }
+
+    @Test
     void aProgramCanUseTheReadyMadeStorageInItsOwn() throws Exception {
         Path files = OneNode.folder();
         Storage storage = Storage.directory(files);
