@@ -62,7 +62,7 @@ demo-rocksdb: lib raftctl ## 64 regions on RocksDB: add a node, move regions und
 	@.ci/setup examples
 	@tests/examples/rocksdb/run --demo $(BUILD)
 
-demo-disaster: raftctl ## 50 tenants on SQLite in Node.js: recover from two lost disks, restore from three
+demo-disaster: raftctl ## 50 tenants on SQLite in Node.js: recover from two lost disks, three, and a dropped table
 	@.ci/setup tenants
 	@node bindings/node/build.mjs $(PROFILE)
 	@tests/examples/disaster $(BUILD)/raftctl

@@ -507,6 +507,10 @@
 #define LIBRAFT_PROBLEM_BACKUPS_FAIL 209
 // A member has no room for the snapshot that it needs from this node.
 #define LIBRAFT_PROBLEM_SNAPSHOT_REFUSED 210
+// The state has changed, but this member's `backup_to` has no recent backup of it.
+#define LIBRAFT_PROBLEM_BACKUP_OVERDUE 211
+// A backup has entries that a recovery of the group has lost.
+#define LIBRAFT_PROBLEM_BACKUP_AHEAD 212
 // The replica is out of service.
 #define LIBRAFT_PROBLEM_GROUP_FAILED 301
 // This replica was removed from the group.
@@ -748,7 +752,8 @@ typedef struct libraft_snapshot_writer libraft_snapshot_writer;
 // libraft_storage_open_directory.
 typedef struct libraft_storage libraft_storage;
 
-// A backup of a group.
+// A backup of a group. If it is encrypted and was listed without its key, only the fields that
+// its name reveals are set.
 typedef struct libraft_backup {
   size_t struct_size;
   // The group's id.
@@ -757,12 +762,13 @@ typedef struct libraft_backup {
   uint64_t index;
   // The term of that entry.
   uint64_t term;
-  // The length of the state in bytes.
+  // The length of the state in bytes, as of the full backup of its chain.
   uint64_t bytes;
-  // Bytes of the state that were written because its chain did not have them yet. 0 if nothing
-  // was applied since an earlier backup; `backup` then returns that backup.
+  // The bytes of the state or the entries that were written for it, after compression. 0 if
+  // nothing was applied since an earlier backup; `backup` then returns that backup.
   uint64_t written_bytes;
-  // Identifies the backup in its archive.
+  // Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the
+  // state after that entry. The folder is a group's id, or any longer part of a name.
   const char *name;
   // The folder of its chain: a full backup and its increments, which are removed together.
   const char *chain;
@@ -932,6 +938,11 @@ typedef struct libraft_find_options {
   // Also reads the whole backup, and verifies the hash of each block.
   int32_t verify;
   int32_t reserved0;
+  // Finds the state after this entry instead, in the newest formation that has it, even of a
+  // deleted group. Fails with LIBRAFT_ERR_NOT_FOUND if there is none. 0 means no such entry.
+  uint64_t index;
+  // The group's option of this name.
+  const char *backup_key;
 } libraft_find_options;
 
 // The leader of a group, as far as this node knows.
@@ -993,15 +1004,14 @@ typedef struct libraft_group_status {
   // A problem that keeps this replica from working normally, if there is one. The replica keeps
   // running, and the warning clears when the problem is resolved. May be NULL.
   const struct libraft_error *warning;
-  // The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
-  // on other members it is 0.
+  // The index of the newest backup that this member has seen in its `backup_to`; 0 if there is
+  // none.
   uint64_t backup_index;
-  // How long ago a verified backup in `backup_to` was last known to hold the current state, in
-  // milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-  // since the member became the leader. Only the leader knows it; on other members it is 0.
+  // For how long that backup has lacked a change of the state, in milliseconds. It is 0 while
+  // the group is idle. A member that does not lead reports this as of its last look.
   uint64_t backup_age_ms;
-  // Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
-  // May be NULL.
+  // Why the last scheduled backup or look at `backup_to` failed, if it did. It is retried. May
+  // be NULL.
   const struct libraft_error *backup_failure;
   // The term in which this member leads, once its state machine has applied the entries of all
   // earlier terms. Otherwise 0. Events announce its start and its stop.
@@ -1138,15 +1148,18 @@ typedef struct libraft_initial_member {
 // - `standby_after_ms`: If the leader has not heard from a voter for this long, a learner that has
 //   caught up replaces it. The voter is demoted to a learner, and serves as a standby when it
 //   returns. 0 means never. By default 0.
-// - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
-//   the state does not change. By default 60 min; from 1 ms to 365 days.
-// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Older ones
-//   are removed once a newer backup has been verified, unless `retained_backup_days` keeps them or
-//   a backup that stays builds on them. Backups from before a restore, a recovery or a deletion of
-//   the group are never removed. If both options are 0, all backups stay. By default 0; from 0 to
-//   100,000.
+// - `backup_interval_ms`: How often the entries that were applied since the last backup are added
+//   to `backup_to`. If all disks are lost, so are the writes of about this long. By default 1 min;
+//   from 1 ms to 365 days.
+// - `retained_backups`: At least this many of the newest backups stay in `backup_to`, full ones
+//   and increments alike. A chain is removed when a later one has been verified, and neither this
+//   option nor `retained_backup_days` nor `backup_retention_ms` keeps any of its backups. If all
+//   three are 0, all chains stay. So do those from before a restore, a recovery or a deletion. By
+//   default 0; from 0 to 100,000.
 // - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 //   of the most recent days that have one. By default 0; from 0 to 100,000.
+// - `backup_retention_ms`: The group stays restorable to any point within this time before its
+//   newest backup. By default 0.
 typedef const char *libraft_group_tuning;
 
 // The options of a group on one node. Set `group_id`, and `initial_members` to form a new group.
@@ -1441,9 +1454,9 @@ typedef struct libraft_credentials {
 //   the node serves none. Each client takes a file descriptor, and may connect to every node.
 //   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
 //   65,536.
-// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, and its
-//   backups, with Zstandard. Every node reads both forms, so you may change this at any start,
-//   node by node. What is already stored stays as it is. By default 0.
+// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, with
+//   Zstandard. Every node reads both forms, so you may change this at any start, node by node.
+//   What is already stored stays as it is. Backups are compressed without it. By default 0.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.

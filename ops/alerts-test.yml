@@ -305,5 +305,5 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: orders, severity: warning}
             exp_annotations:
-              summary: "[orders] Groups whose last backup has failed: 1. `raftctl status` on their leaders says why."
+              summary: "[orders] Replicas whose last backup or look at the archive has failed: 1. `raftctl status` on their nodes says why."
               runbook: docs/runbooks/backups-fail.md

@@ -171,7 +171,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "[{{ $labels.cluster }}] Groups whose last backup has failed: {{ $value }}. `raftctl status` on their leaders says why."
+          summary: "[{{ $labels.cluster }}] Replicas whose last backup or look at the archive has failed: {{ $value }}. `raftctl status` on their nodes says why."
           runbook: docs/runbooks/backups-fail.md
       - alert: LibraftStoreAlmostFull
         expr: >-

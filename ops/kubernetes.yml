@@ -103,8 +103,11 @@ spec:
             - --option=clients_max=1000
             # This port has no authentication.
             - --http-address=0.0.0.0:7002
+            # To encrypt the archive, add the output of `raftctl backup-key` to the secret as
+            # backup-key, keep a copy elsewhere, and pass --backup-key-file=/etc/kv/backup-key.
             - --backup-to=/mnt/kv-backups
-            - --option=retained_backups=60
+            # Every point of the last 7 days, and one of each of 30 days.
+            - --option=backup_retention_ms=604800000
             - --option=retained_backup_days=30
           env:
             - name: NODE_ID

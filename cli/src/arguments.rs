@@ -195,7 +195,7 @@ pub enum CliCommand {
     },
     /// Take a snapshot of the node's state
     Snapshot(GroupTarget),
-    /// Back up a running group, or all groups; only changed data is written
+    /// Back up a running group, or all groups; only the new entries are written
     #[command(after_help = "Examples:\n  raftctl backup --all\n  raftctl backup /mnt/backups")]
     Backup {
         #[command(flatten)]
@@ -294,6 +294,8 @@ pub enum CliCommand {
     },
     /// Generate a new secret for the nodes of a cluster, for the option `cluster_key`
     ClusterKey,
+    /// Generate a new secret that encrypts backups, for the option `backup_key`
+    BackupKey,
     ClientKey(ClientKeyArguments),
     Call(CallArguments),
     /// Benchmark three replicas on this host, and compare with its disk and network without Raft

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
-use libraft::backup::{self, Archive};
+use libraft::backup::{Archive, BackupSpan};
 use libraft::internals::control::{ArchiveCall, ControlAnswer, ControlRequest, ControlSession};
 use libraft::internals::S3_SCHEME;
 use libraft::{Backup, Code, Error, Storage};
@@ -15,6 +15,7 @@ use serde_json::{json, Value};
 use crate::ask::group_id;
 use crate::catalog::client::CatalogClient;
 use crate::failure::{unexpected, CheckResult, NodeError};
+use crate::keys::BackupKeyArguments;
 use crate::result::CliResult;
 use crate::target::{GroupTarget, NodeTarget};
 use crate::text::{confirm, escaped, explain, print_table, shown, size, utc};
@@ -22,8 +23,16 @@ use crate::via::{session, Via};
 
 #[derive(Subcommand)]
 pub enum BackupsSubcommand {
-    /// Show the backups, by group and oldest first
-    List(ArchiveTarget),
+    /// Show the spans that can be restored, by group and oldest first
+    ///
+    /// A group can be restored to each index of a span. The name is that of its last backup.
+    List {
+        #[command(flatten)]
+        target: ArchiveTarget,
+        /// Show each backup, as --json does
+        #[arg(long)]
+        all: bool,
+    },
     /// Read all backups, and report any damage
     Verify(ArchiveTarget),
     /// Remove a chain, all chains of a formation, or all backups of a group
@@ -36,6 +45,10 @@ pub enum BackupsSubcommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Accept that a recovery has lost entries that the archive has, which ends `backup_ahead`
+    ///
+    /// It concerns the earlier formations of --group, or of all groups. Their backups stay.
+    Acknowledge(ArchiveTarget),
 }
 
 #[derive(Args)]
@@ -51,6 +64,8 @@ pub struct ArchiveTarget {
     /// Whose `backup_to`, if the node runs several groups and no catalog; `list` shows only these
     #[arg(short, long, value_name = "ID")]
     group: Option<u64>,
+    #[command(flatten)]
+    keys: BackupKeyArguments,
     /// Print machine-readable JSON
     #[arg(long)]
     json: bool,
@@ -58,7 +73,8 @@ pub struct ArchiveTarget {
 
 pub fn run(command: BackupsSubcommand) -> CliResult<()> {
     match command {
-        BackupsSubcommand::List(target) => list(&target),
+        BackupsSubcommand::List { target, all } => list(&target, all),
+        BackupsSubcommand::Acknowledge(target) => acknowledge(&target),
         BackupsSubcommand::Verify(target) => verify(&target),
         BackupsSubcommand::Remove { folder, target, yes } => remove(&target, &folder, yes),
     }
@@ -80,7 +96,7 @@ impl ArchiveTarget {
 }
 
 /// A mistyped path must not become an empty archive.
-fn open_archive(address: &Path) -> CliResult<Arc<dyn Storage>> {
+pub fn open_archive(address: &Path) -> CliResult<Arc<dyn Storage>> {
     let storage = libraft::open_storage(address)?;
     let name = address.to_string_lossy();
     if !name.starts_with(S3_SCHEME) {
@@ -107,6 +123,11 @@ impl NodeArchive {
         Ok(NodeArchive { session: session(via)?, group_id })
     }
 
+    /// That of a group which the node runs, or else that of its catalog.
+    pub fn of_group(via: &Via, group_id: u64) -> CliResult<NodeArchive> {
+        Ok(NodeArchive { session: session(via)?, group_id: Some(group_id) })
+    }
+
     fn ask(&self, call: ArchiveCall) -> libraft::Result<ControlAnswer> {
         let answer = self.session.ask(ControlRequest::Archive { group_id: self.group_id, call });
         answer.map_err(|error| Error { message: shown(&error.message), ..error })
@@ -114,8 +135,9 @@ impl NodeArchive {
 }
 
 impl Storage for NodeArchive {
-    fn put(&self, _name: &str, _content: &[u8]) -> libraft::Result<()> {
-        Err(Error::rejected(Code::Unsupported, "only the node writes to its archive"))
+    /// The node refuses any object but an acknowledgement.
+    fn put(&self, name: &str, _content: &[u8]) -> libraft::Result<()> {
+        self.ask(ArchiveCall::Acknowledge(name.to_string())).map(drop)
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> libraft::Result<bool> {
@@ -147,11 +169,17 @@ impl Storage for NodeArchive {
     }
 }
 
-fn list(target: &ArchiveTarget) -> CliResult<()> {
+fn list(target: &ArchiveTarget, all: bool) -> CliResult<()> {
     let storage = target.open()?;
+    let keys = target.keys.keys()?;
+    let archive = Archive::new(&*storage).with_keys(&keys);
+    if !all && !target.json {
+        print_spans(&archive.spans(target.group)?);
+        return Ok(());
+    }
     let backups = match target.group {
-        Some(group_id) => Archive::new(&*storage).backups_of(group_id),
-        None => backup::list(&*storage),
+        Some(group_id) => archive.backups_of(group_id),
+        None => archive.list(),
     }?;
     if target.json {
         let json_of = |found: &libraft::Result<Backup>| match found {
@@ -164,13 +192,10 @@ fn list(target: &ArchiveTarget) -> CliResult<()> {
     let names = ["GROUP", "MADE (UTC)", "INDEX", "STATE", "WRITTEN", "CLUSTER", "NAME"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
     rows.extend(backups.iter().flatten().map(|it| {
-        let name = format!("{}{}", it.name, if it.is_deleted { " (deleted group)" } else { "" });
-        let group = it.group_id.to_string();
+        let index = it.index.to_string();
+        let [state, written] = [it.bytes, it.written_bytes].map(|bytes| size_in(it, bytes));
         let made = utc(it.made_at_seconds);
-        let index = it.index;
-        let state = size(it.bytes);
-        let written = size(it.written_bytes);
-        vec![group, made, index.to_string(), state, written, shown(&it.cluster), name]
+        vec![it.group_id.to_string(), made, index, state, written, cluster_of(it), name_of(it)]
     }));
     print_table(&rows);
     for error in backups.iter().filter_map(|it| it.as_ref().err()) {
@@ -179,10 +204,71 @@ fn list(target: &ArchiveTarget) -> CliResult<()> {
     Ok(())
 }
 
+fn print_spans(spans: &[libraft::Result<BackupSpan>]) {
+    let names = ["GROUP", "FROM (UTC)", "TO (UTC)", "INDEXES", "STATE", "CLUSTER", "NAME"];
+    let mut rows = vec![names.map(str::to_string).to_vec()];
+    rows.extend(spans.iter().flatten().map(|BackupSpan { first, last, .. }| {
+        let [from, to] = [first, last].map(|backup| utc(backup.made_at_seconds));
+        let indexes = format!("{}-{}", first.index, last.index);
+        let state = size_in(first, first.bytes);
+        vec![first.group_id.to_string(), from, to, indexes, state, cluster_of(first), name_of(last)]
+    }));
+    print_table(&rows);
+    for error in spans.iter().filter_map(|it| it.as_ref().err()) {
+        println!("* {error}");
+    }
+}
+
+fn name_of(backup: &Backup) -> String {
+    format!("{}{}", backup.name, if backup.is_deleted { " (deleted group)" } else { "" })
+}
+
+/// Without its key, only the name of a backup is known.
+fn cluster_of(backup: &Backup) -> String {
+    if backup.cluster.is_empty() {
+        "(encrypted)".to_string()
+    } else {
+        shown(&backup.cluster)
+    }
+}
+
+fn size_in(backup: &Backup, bytes: u64) -> String {
+    if backup.cluster.is_empty() {
+        "-".to_string()
+    } else {
+        size(bytes)
+    }
+}
+
+fn acknowledge(target: &ArchiveTarget) -> CliResult<()> {
+    let storage = target.open()?;
+    let archive = Archive::new(&*storage);
+    let mut names = Vec::new();
+    for group_id in target.group.map_or_else(|| archive.groups(), |id| Ok(vec![id]))? {
+        // The last one is the formation that runs.
+        for (_, backup) in archive.formations(group_id)?.into_iter().rev().skip(1) {
+            archive.acknowledge(group_id, backup.formation).map_err(NodeError)?;
+            explain(target.json, &format!("group {group_id} does without {}", backup.name));
+            names.push(backup.name);
+        }
+    }
+    if names.is_empty() {
+        return Err("nothing was acknowledged: no formation has been followed by the backup of \
+                    another. Run `raftctl backup` first"
+            .into());
+    }
+    if target.json {
+        println!("{}", json!({ "acknowledged": names }));
+    }
+    Ok(())
+}
+
 fn verify(target: &ArchiveTarget) -> CliResult<()> {
     let mut progress = ProgressBar::default();
     let mut bytes = 0;
-    let damage = backup::verify(&*target.open()?, &mut |read, all| {
+    let storage = target.open()?;
+    let keys = target.keys.keys()?;
+    let damage = Archive::new(&*storage).with_keys(&keys).verify(&mut |read, all| {
         bytes = read;
         progress.show(read, all);
     })?;
@@ -196,6 +282,8 @@ fn verify(target: &ArchiveTarget) -> CliResult<()> {
         for error in damage.iter() {
             println!("{error}");
         }
+    }
+    if !target.json && damage.iter().any(|error| error.code == Code::Corrupted) {
         println!("Remove no chain until a later one is intact: its other backups may be usable.");
     }
     match damage.len() {

@@ -18,7 +18,10 @@ const SECTIONS: [(&str, &[&str]); 10] = [
     ("Run a node", &["serve"]),
     ("Back up and restore", &["backup", "backups", "restore", "start-empty"]),
     ("Repair a stopped node", &["inspect", "verify", "recover", "forget-group", "lift-mark"]),
-    ("Prepare a host", &["cluster-key", "client-key", "check-disk", "bench", "completions"]),
+    (
+        "Prepare a host",
+        &["cluster-key", "client-key", "backup-key", "check-disk", "bench", "completions"],
+    ),
 ];
 
 /// The command line, with a help that has the sections. clap has only one list of commands, so it

@@ -1,14 +1,15 @@
-//! Reads the cluster key, and derives the keys of clients from it.
+//! Reads the cluster key and the backup key, and derives the keys of clients.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use libraft::ClientRole;
+use libraft::{BackupKey, ClientRole};
 
 use crate::result::CliResult;
 
 pub const KEY_VARIABLE: &str = "LIBRAFT_CLUSTER_KEY";
+const BACKUP_KEY_VARIABLE: &str = "LIBRAFT_BACKUP_KEY";
 
 /// A command line never has the key, since other users can read it.
 #[derive(Args)]
@@ -24,12 +25,42 @@ impl ClusterKeyArguments {
     }
 
     pub fn read(&self) -> CliResult<Option<String>> {
-        let Some(path) = &self.cluster_key_file else {
-            return Ok(std::env::var(KEY_VARIABLE).ok().filter(|keys| !keys.is_empty()));
-        };
-        let failed = |error| format!("cannot read {}: {error}", path.display());
-        Ok(Some(std::fs::read_to_string(path).map_err(failed)?))
+        read_keys(self.cluster_key_file.as_deref(), KEY_VARIABLE)
     }
+}
+
+#[derive(Args)]
+pub struct BackupKeyArguments {
+    /// A file with the key of the backups, and older ones; or else the variable LIBRAFT_BACKUP_KEY
+    #[arg(long, value_name = "FILE")]
+    backup_key_file: Option<PathBuf>,
+}
+
+impl BackupKeyArguments {
+    pub fn is_file(&self) -> bool {
+        self.backup_key_file.is_some()
+    }
+
+    /// The value of the option `backup_key`.
+    pub fn read(&self) -> CliResult<String> {
+        match read_keys(self.backup_key_file.as_deref(), BACKUP_KEY_VARIABLE)? {
+            // It must not pass for the wish to have plain backups.
+            Some(keys) if keys.is_empty() => Err("the --backup-key-file is empty".into()),
+            keys => Ok(keys.unwrap_or_default()),
+        }
+    }
+
+    pub fn keys(&self) -> CliResult<Vec<BackupKey>> {
+        Ok(BackupKey::parse_list(&self.read()?)?)
+    }
+}
+
+fn read_keys(file: Option<&Path>, variable: &str) -> CliResult<Option<String>> {
+    let Some(path) = file else {
+        return Ok(std::env::var(variable).ok().filter(|keys| !keys.is_empty()));
+    };
+    let failed = |error| format!("cannot read {}: {error}", path.display());
+    Ok(Some(std::fs::read_to_string(path).map_err(failed)?))
 }
 
 /// Derive the key of a client from the cluster key

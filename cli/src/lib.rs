@@ -135,6 +135,10 @@ fn run(command: CliCommand, timeout: Option<Duration>) -> CliResult<ExitCode> {
             println!("{}", libraft::generate_cluster_key()?);
             Ok(())
         }
+        CliCommand::BackupKey => {
+            println!("{}", libraft::generate_backup_key()?);
+            Ok(())
+        }
         CliCommand::Bench(_)
         | CliCommand::BenchMember { .. }
         | CliCommand::BenchFloorPeer { .. } => {

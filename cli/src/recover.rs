@@ -4,9 +4,12 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use libraft::backup::Archive;
 use libraft::stopped::{self, Inventory, Plan, RecoveryAction, StoppedNode};
 use serde_json::json;
 
+use crate::backups::open_archive;
+use crate::keys::BackupKeyArguments;
 use crate::result::CliResult;
 use crate::stopped::{open, open_for_reading};
 use crate::target::StoppedTarget;
@@ -34,6 +37,11 @@ struct Losses {
     /// Describe each group, however many there are
     #[arg(long)]
     all: bool,
+    /// The groups' `backup_to`, to learn which backups are ahead of all survivors
+    #[arg(long, value_name = "ARCHIVE")]
+    archive: Option<PathBuf>,
+    #[command(flatten)]
+    backup_keys: BackupKeyArguments,
 }
 
 #[derive(Subcommand)]
@@ -74,14 +82,18 @@ pub fn run(RecoverArguments { step, target, losses, yes }: RecoverArguments) -> 
         (Some(RecoverSubcommand::Plan { losses, inventories }), _) => {
             let inventories = inventories.iter().map(|path| read(path, Inventory::decode));
             let plan = useful_plan(&inventories.collect::<CliResult<Vec<_>>>()?, &losses.lost)?;
-            eprintln!("{}", described(&plan, losses.all));
+            eprintln!(
+                "{}\n{}",
+                described(&plan, losses.all),
+                compare_with_backups(&plan, &losses)?
+            );
             print!("{}", plan.encode());
             Ok(())
         }
         (Some(RecoverSubcommand::Apply { target, plan, all, yes }), _) => {
             // Read it before root becomes the user of the node.
             let plan = read(&plan, Plan::decode)?;
-            apply(open(&target)?, &plan, &target, all, yes)
+            apply(open(&target)?, &plan, &target, &described(&plan, all), yes)
         }
         (None, Some(target)) => {
             let node = open(&target)?;
@@ -92,7 +104,14 @@ pub fn run(RecoverArguments { step, target, losses, yes }: RecoverArguments) -> 
                 }
                 None => useful_plan(&[node.inventory()?], &losses.lost)?,
             };
-            apply(node, &plan, &target, losses.all, yes)
+            let backups = compare_with_backups(&plan, &losses)?;
+            apply(
+                node,
+                &plan,
+                &target,
+                &format!("{}\n{backups}", described(&plan, losses.all)),
+                yes,
+            )
         }
         (None, None) => Err("name the data directory of the node with --directory".into()),
     }
@@ -117,13 +136,13 @@ fn apply(
     mut node: StoppedNode,
     plan: &Plan,
     target: &StoppedTarget,
-    all: bool,
+    description: &str,
     yes: bool,
 ) -> CliResult<()> {
     let node_id = node.identity().node_id;
     let say = |line: &str| explain(target.json, line);
     if node.needs(plan)? {
-        say(&described(plan, all));
+        say(description);
         if let Some(mark) = node.mark()? {
             say(&format!(
                 "! The directory is marked: {mark}. It may lack acknowledged writes, and whole \
@@ -149,6 +168,37 @@ fn apply(
         println!("{}", json!({ "node_id": node_id, "plan": plan, "changed": is_new }));
     }
     Ok(())
+}
+
+/// Says for each recovered group whether a backup has entries that the plan loses.
+fn compare_with_backups(plan: &Plan, losses: &Losses) -> CliResult<String> {
+    let Some(address) = &losses.archive else {
+        return Ok("A backup may have more than the survivors: --archive compares them.".into());
+    };
+    let storage = open_archive(address)?;
+    let keys = losses.backup_keys.keys()?;
+    let archive = Archive::new(&*storage).with_keys(&keys);
+    let mut lines = Vec::new();
+    for decision in &plan.groups {
+        let RecoveryAction::Recovered { last_entry, .. } = decision.action else { continue };
+        let group_id = decision.group_id;
+        let mut formations = archive.formations(group_id)?.into_iter();
+        let Some((_, last)) = formations.rfind(|(_, it)| it.generation == decision.generation)
+        else {
+            continue;
+        };
+        lines.extend(archive.ahead_of(group_id, last.formation, last_entry)?.map(|backup| {
+            format!(
+                "! group {group_id}: the backup {} is ahead of all survivors. It has index {}, and \
+                 the recovery goes on from {}. A restore loses less.",
+                backup.name, backup.index, last_entry.1
+            )
+        }));
+    }
+    if lines.is_empty() {
+        lines.push("No backup in the archive is ahead of the survivors.".into());
+    }
+    Ok(lines.join("\n"))
 }
 
 fn described(plan: &Plan, all: bool) -> String {

@@ -8,12 +8,12 @@ use std::time::{Duration, SystemTime};
 use clap::Args;
 use libraft::backup::Archive;
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
+use libraft::{BackupKey, Health, Node, ProblemKind, Storage, Store};
 use libraft::{Credentials, GroupOptions, InitialMember, NodeOptions};
-use libraft::{Health, Node, ProblemKind, Storage, Store};
 use libraft_shared::{Argument, Language, Options, Value};
 
 use crate::http::{HttpServer, Response};
-use crate::keys::{ClusterKeyArguments, KEY_VARIABLE};
+use crate::keys::{BackupKeyArguments, ClusterKeyArguments, KEY_VARIABLE};
 use crate::os::Signals;
 use crate::result::CliResult;
 use crate::text::utc;
@@ -28,9 +28,9 @@ const SIGHUP: i32 = 1;
 ///
 /// It is the same member as that of a program that opens the store, for example the third voter
 /// beside two such programs. The cluster key comes from --cluster-key-file, or else from the
-/// variable LIBRAFT_CLUSTER_KEY. SIGHUP reads that file, or those of the certificate, again. The
-/// log goes to the standard error. The exit code is 0 after a signal, and 1 if the node cannot
-/// start or has failed.
+/// variable LIBRAFT_CLUSTER_KEY. SIGHUP reads the files of all keys and certificates again. The log
+/// goes to the standard error. The exit code is 0 after a signal, and 1 if the node cannot start or
+/// has failed.
 #[derive(Args)]
 #[command(after_help = "Example:
   raftctl serve --cluster shop --node-id 3 --directory /var/lib/shop --cluster-key-file shop.key \\
@@ -70,6 +70,8 @@ pub struct ServeArguments {
     /// Set the schedule and the retention with --option, such as `backup_interval_ms=10000`.
     #[arg(long, value_name = "ARCHIVE")]
     backup_to: Option<String>,
+    #[command(flatten)]
+    backup_keys: BackupKeyArguments,
     /// Rehearse a restore: a new group begins with the newest backup in this archive
     ///
     /// The archive is only read. It needs another --cluster than the backup's, and no --backup-to.
@@ -88,7 +90,8 @@ pub struct ServeArguments {
 pub fn run(arguments: &ServeArguments) -> CliResult<()> {
     // First, so that the node's threads block them too.
     let signals = Signals::block();
-    let (node, group) = arguments.to_options()?;
+    let (node, mut group) = arguments.to_options()?;
+    group.backup_key = arguments.backup_keys.read()?;
     check_rehearsal(&node, &group)?;
     let level = if arguments.verbose { LogLevel::Debug } else { LogLevel::Info };
     set_log_listener(level, Some(Arc::new(|it: &LogRecord| log(it.level, &it.message))))?;
@@ -112,7 +115,8 @@ fn check_rehearsal(node: &NodeOptions, group: &GroupOptions) -> CliResult<()> {
     }
     // An archive refuses the backups of another cluster, even if `raftctl backup` names it. If it
     // cannot be read, the group reports that, and an operator may still choose an older backup.
-    let newest = Archive::new(&**source).newest(group.group_id, None);
+    let keys = BackupKey::parse_list(&group.backup_key)?;
+    let newest = Archive::new(&**source).with_keys(&keys).newest(group.group_id, None);
     if matches!(newest, Ok(Some(backup)) if backup.cluster == node.cluster) {
         let message = "--restore-from has backups of this very cluster: give a rehearsal another \
             --cluster. To restore the cluster itself, use --backup-to and `raftctl restore`";
@@ -169,6 +173,13 @@ fn serve(
 fn reload(arguments: &ServeArguments, node: &Node) {
     if let Err(error) = reload_credentials(arguments, node) {
         log(LogLevel::Warn, &format!("the node keeps its credentials: {error}"));
+    }
+    if arguments.backup_keys.is_file() {
+        let keys = arguments.backup_keys.read();
+        match keys.and_then(|keys| Ok(node.set_backup_key(arguments.group, &keys)?)) {
+            Ok(()) => log(LogLevel::Info, "the backup key was read again"),
+            Err(error) => log(LogLevel::Warn, &format!("the node keeps its backup key: {error}")),
+        }
     }
 }
 
@@ -230,7 +241,10 @@ impl ServeArguments {
         group.restore_from = self.restore_from.as_deref().map(archive).transpose()?;
         for option in &self.options {
             let (name, value) = option.split_once('=').ok_or("write --option NAME=VALUE")?;
-            if name.starts_with("cluster_key") || value.contains("PRIVATE KEY") {
+            if name.starts_with("cluster_key")
+                || name == "backup_key"
+                || value.contains("PRIVATE KEY")
+            {
                 let advice = format!("use a file, or {KEY_VARIABLE} for the cluster key");
                 return Err(format!("other users can read a command line: {advice}").into());
             }

@@ -159,7 +159,7 @@ fn print_backups(status: &Value, views: &[Value]) {
     let counts = &status["counts"];
     if !lists_all(status) && number(&counts["backed_up"]) > 0 {
         println!(
-            "backups of the {} groups that are led here: the oldest was current {} ago; {} failed",
+            "backups of the {} groups here: the oldest was current {} ago; {} failed",
             counts["backed_up"],
             age(number(&counts["backup_age_ms_max"]) / 1000),
             counts["backup_failed"]
@@ -169,8 +169,7 @@ fn print_backups(status: &Value, views: &[Value]) {
         let group = &view["status"];
         let ago = age(number(&group["backup_age_ms"]) / 1000);
         let last = match number(&group["backup_index"]) {
-            _ if group["role"] != "leader" => "only a leader knows the last backup".to_string(),
-            0 => format!("no backup is known to its leader, which has led for {ago}"),
+            0 => "no backup was seen in `backup_to`".to_string(),
             index => format!("the last backup has index {index}, and was current {ago} ago"),
         };
         let failure = group["backup_failure"]["message"].as_str();

@@ -102,7 +102,8 @@ fn an_operator_lists_verifies_and_removes_backups() {
     assert!(second.written_bytes < first.written_bytes, "{second:?}");
 
     let (text, succeeded) = raftctl(&["list", directory]);
-    assert!(succeeded && text.lines().count() == 3 && text.contains(&second.name), "{text}");
+    assert!(succeeded && text.lines().count() == 2 && text.contains(&second.name), "{text}");
+    assert_eq!(raftctl(&["list", directory, "--all"]).0.lines().count(), 3);
     let (json, _) = raftctl(&["list", directory, "--json"]);
     let begin = format!("[{{\"group_id\":7,\"index\":{},", first.index);
     assert!(json.starts_with(&begin), "{json}");

@@ -146,6 +146,67 @@ fn a_store_on_new_disks_waits_until_one_command_restores_it_or_lets_it_begin_emp
     site.await_problem(ProblemKind::AwaitsRestore);
 }
 
+#[test]
+fn a_store_returns_to_an_index_and_an_older_formation_that_went_further_is_shown() {
+    let mut site = Site::new("index");
+    site.options.backup_key = libraft::generate_backup_key().unwrap();
+    site.start("shop", 1);
+    site.back_up("first");
+    site.store().put("key", "wanted").wait().unwrap();
+    let index = site.store().group().unwrap().status().unwrap().applied_index;
+    for _ in 0..10 {
+        site.store().put("key", "mistake").wait().unwrap();
+    }
+    let last = site.back_up("mistake");
+
+    site.start_on_new_disks("shop", 3);
+    let beyond = (last.index + 1).to_string();
+    site.expect(&["restore", "--yes", "--index", &beyond], false, &format!("entry {beyond}"));
+    site.expect(&["restore", "--yes", "--index", &index.to_string()], true, "is restored");
+    assert_eq!(site.value().as_deref(), Some("wanted"));
+    site.back_up("since");
+
+    site.start_on_new_disks("shop", 1);
+    site.expect(&["restore", "--yes"], true, &format!("--backup {}", last.name));
+    assert_eq!(site.value().as_deref(), Some("since"));
+}
+
+#[test]
+fn a_backup_that_is_ahead_of_a_recovery_is_reported_until_it_is_acknowledged() {
+    let mut site = Site::new("ahead");
+    site.options.backup_interval_ms = 100;
+    site.start("shop", 3);
+    site.back_up("old");
+    site.members[2].1.get("key").wait().unwrap();
+    site.members.remove(2).0.close().wait().unwrap();
+    let put = || site.store().put("key", "new").wait();
+    (0..10).find_map(|_| put().ok()).expect("two of three elect a leader");
+    let ahead = site.back_up("newer");
+    site.close();
+    std::fs::rename(site.directory(3), site.directory(0)).unwrap();
+    let archive = site.folder.join("archive");
+    let archive = archive.to_str().unwrap();
+    let recover = ["recover", "--lost", "1,2", "--yes", "--archive", archive];
+    site.expect(&recover, true, &format!("has index {}", ahead.index));
+
+    let node = Node::open(NodeOptions::new("shop", 3, site.directory(0))).unwrap();
+    let store = Store::start(&node, site.options.clone()).unwrap();
+    let await_report = |expected: bool| {
+        let deadline = Instant::now() + TIMEOUT;
+        let problems = || node.health().unwrap().problems;
+        while problems().iter().any(|it| it.kind == ProblemKind::BackupAhead) != expected {
+            assert!(Instant::now() < deadline, "{:?}", problems());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    };
+    await_report(true);
+    store.put("key", "recovered").wait().unwrap();
+    store.group().unwrap().backup(site.archive("archive")).wait().unwrap();
+    site.expect(&["backups", "acknowledge", archive], true, "");
+    await_report(false);
+    node.close().wait().unwrap();
+}
+
 /// The files below `folder` that contain `text`.
 fn files_with(folder: &Path, text: &[u8]) -> Vec<PathBuf> {
     let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -163,7 +224,8 @@ fn a_foreign_or_damaged_backup_is_reported_and_another_can_be_chosen() {
     let mut site = Site::new("damage");
     site.start("shop", 1);
     let intact = site.back_up("intact");
-    site.back_up("doomed");
+    // It outweighs the state, so a new chain begins.
+    site.back_up(&"doomed".repeat(20_000));
 
     site.start_on_new_disks("another", 1);
     site.await_problem(ProblemKind::AwaitsRestore);

@@ -358,6 +358,30 @@ fn sighup_reads_the_cluster_keys_again_and_a_bad_file_changes_nothing() {
 }
 
 #[test]
+fn sighup_reads_the_backup_key_again_and_a_new_chain_begins() {
+    let folder = Folder::new("backup-key");
+    folder.run("raftctl backup-key >old; raftctl backup-key >new; cp old key");
+    let arguments = "--members 3=127.0.0.1:0 --backup-to archive --backup-key-file key \
+                     -o backup_interval_ms=100";
+    let served = folder.serve(arguments, "");
+    let verify =
+        |key| folder.shell(&format!("raftctl backups verify archive --backup-key-file {key}"));
+    let await_chains = |count: usize| {
+        let (_, spans) = folder.shell("raftctl backups list archive");
+        (spans.lines().count() == 1 + count).then_some(()).ok_or(spans)
+    };
+    eventually(|| await_chains(1));
+    assert_eq!([verify("old").0, verify("new").0], [true, false]);
+    folder.run("echo rubbish >key");
+    served.kill(libc::SIGHUP);
+    served.await_log("keeps its backup key");
+    folder.run("cat new old >key");
+    served.kill(libc::SIGHUP);
+    eventually(|| await_chains(2));
+    assert_eq!([verify("old").0, verify("new").0, verify("key").0], [false, false, true]);
+}
+
+#[test]
 fn sighup_reads_the_certificate_again_and_a_bad_file_changes_nothing() {
     let folder = Folder::new("certificate");
     let new_key = "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes";

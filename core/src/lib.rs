@@ -60,7 +60,9 @@ pub use diagnostics::metrics::Metric;
 pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMachine};
 pub use options::{GroupOptions, InitialMember, NodeOptions};
 pub use os::socket::OwnedSocket;
-pub use security::{generate_client_key, generate_cluster_key, Credentials};
+pub use security::{
+    generate_backup_key, generate_client_key, generate_cluster_key, BackupKey, Credentials,
+};
 pub use snapshot::DirectoryStorage;
 pub use store::Store;
 pub use types::cancellation::Cancellation;

@@ -210,6 +210,10 @@ enum class ProblemKind : std::int32_t {
   backups_fail = LIBRAFT_PROBLEM_BACKUPS_FAIL,
   /// A member has no room for the snapshot that it needs from this node.
   snapshot_refused = LIBRAFT_PROBLEM_SNAPSHOT_REFUSED,
+  /// The state has changed, but this member's `backup_to` has no recent backup of it.
+  backup_overdue = LIBRAFT_PROBLEM_BACKUP_OVERDUE,
+  /// A backup has entries that a recovery of the group has lost.
+  backup_ahead = LIBRAFT_PROBLEM_BACKUP_AHEAD,
   /// The replica is out of service.
   group_failed = LIBRAFT_PROBLEM_GROUP_FAILED,
   /// This replica was removed from the group.

@@ -241,14 +241,13 @@ struct GroupStatus {
   /// Whether the group remains available if this replica stops now. False for a voter that knows no
   /// leader.
   bool can_stop{};
-  /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it; on
-  /// other members it is 0.
+  /// The index of the newest backup that this member has seen in its `backup_to`; 0 if there is
+  /// none.
   std::uint64_t backup_index{};
-  /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
-  /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-  /// since the member became the leader. Only the leader knows it; on other members it is 0.
+  /// For how long that backup has lacked a change of the state, in milliseconds. It is 0 while the
+  /// group is idle. A member that does not lead reports this as of its last look.
   std::uint64_t backup_age_ms{};
-  /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
+  /// Why the last scheduled backup or look at `backup_to` failed, if it did. It is retried.
   std::optional<Error> backup_failure{};
   /// Whether this formation began with a restore, a recovery, or `raftctl start-empty` outside a
   /// catalog. An earlier formation may then have acknowledged entries that this one lacks. False
@@ -367,7 +366,8 @@ struct Event {
   }
 };
 
-/// A backup of a group.
+/// A backup of a group. If it is encrypted and was listed without its key, only the fields that its
+/// name reveals are set.
 struct Backup {
   /// The group's id.
   std::uint64_t group_id{};
@@ -377,12 +377,13 @@ struct Backup {
   std::uint64_t term{};
   /// The `data` with which a catalog has created the group.
   std::string data{};
-  /// The length of the state in bytes.
+  /// The length of the state in bytes, as of the full backup of its chain.
   std::uint64_t bytes{};
-  /// Bytes of the state that were written because its chain did not have them yet. 0 if nothing was
-  /// applied since an earlier backup; `backup` then returns that backup.
+  /// The bytes of the state or the entries that were written for it, after compression. 0 if
+  /// nothing was applied since an earlier backup; `backup` then returns that backup.
   std::uint64_t written_bytes{};
-  /// Identifies the backup in its archive.
+  /// Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the state
+  /// after that entry. The folder is a group's id, or any longer part of a name.
   std::string name{};
   /// The folder of its chain: a full backup and its increments, which are removed together.
   std::string chain{};
@@ -444,12 +445,19 @@ struct FindOptions {
   std::uint64_t before_seconds{};
   /// Also reads the whole backup, and verifies the hash of each block.
   bool verify{};
+  /// Finds the state after this entry instead, in the newest formation that has it, even of a
+  /// deleted group. Fails with Code::not_found if there is none. 0 means no such entry.
+  std::uint64_t index{};
+  /// The group's option of this name.
+  std::string backup_key{};
 
   /// It points into this object.
   libraft_find_options to_c() const noexcept {
     auto raw = detail::sized<libraft_find_options>();
     detail::lend(before_seconds, raw.before_seconds);
     detail::lend(verify, raw.verify);
+    detail::lend(index, raw.index);
+    detail::lend(backup_key, raw.backup_key);
     return raw;
   }
 };

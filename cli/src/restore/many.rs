@@ -9,6 +9,7 @@ use libraft::Code;
 use serde_json::{json, Value};
 
 use super::begin::{begin, confirm_old_cluster_is_gone};
+use super::passed_over;
 use crate::ask::{ask, each_group};
 use crate::batch;
 use crate::catalog::client::CatalogClient;
@@ -169,12 +170,14 @@ impl DueRestore {
 
     fn row(&self) -> Vec<String> {
         let made_at = number(&self.backup["made_at_seconds"]);
-        let [made, age, size] = if self.backup.is_null() {
-            ["already begun", "-", "-"].map(str::to_string)
+        let [made, age, index, size] = if self.backup.is_null() {
+            ["already begun", "-", "-", "-"].map(str::to_string)
         } else {
-            [utc(made_at), age_of(made_at), size(number(&self.backup["bytes"]))]
+            let index = self.backup["index"].to_string();
+            [utc(made_at), age_of(made_at), index, size(number(&self.backup["bytes"]))]
         };
-        vec![self.group_id.to_string(), made, age, size, listed(&self.members), self.data.clone()]
+        let voters = listed(&self.members);
+        vec![self.group_id.to_string(), made, age, index, size, voters, self.data.clone()]
     }
 
     fn gets_fewer_voters(&self) -> bool {
@@ -233,6 +236,9 @@ impl RestorePlan {
         yes: bool,
     ) -> CliResult<()> {
         self.describe(|line| explain(target.json, line));
+        for warning in self.due.iter().filter_map(|due| passed_over(target, &due.backup)) {
+            explain(target.json, &warning);
+        }
         if !self.due.is_empty() {
             confirm_old_cluster_is_gone(target, yes, "restore")?;
         }
@@ -282,7 +288,7 @@ impl RestorePlan {
 
     fn describe(&self, say: impl Fn(&str)) {
         if !self.due.is_empty() {
-            let header = ["GROUP", "BACKUP (UTC)", "AGE", "SIZE", "VOTERS", "DATA"];
+            let header = ["GROUP", "BACKUP (UTC)", "AGE", "INDEX", "SIZE", "VOTERS", "DATA"];
             let mut rows = vec![header.map(str::to_string).to_vec()];
             rows.extend(self.due.iter().map(DueRestore::row));
             say(&table(&rows));

@@ -4,13 +4,15 @@ mod begin;
 mod many;
 
 use clap::Args;
+use libraft::backup::Archive;
 use libraft::catalog::BackupSelection;
 use libraft::internals::control::{ControlRequest, GroupCommand};
 use serde_json::{json, Value};
 
 use crate::ask::{ask, ask_leader, group_id};
+use crate::backups::NodeArchive;
 use crate::result::CliResult;
-use crate::target::GroupTarget;
+use crate::target::{GroupTarget, NodeTarget};
 use crate::text::{age_of, explain, number, parse_utc, size, text, utc};
 use begin::{begin, confirm_old_cluster_is_gone};
 
@@ -19,7 +21,7 @@ pub struct RestoreArguments {
     #[command(flatten)]
     pub group: GroupTarget,
     /// All groups of the catalog that were not deleted, and all that wait on this node
-    #[arg(long, conflicts_with_all = ["group", "backup"])]
+    #[arg(long, conflicts_with_all = ["group", "backup", "index"])]
     pub all: bool,
     /// The name of the backup; by default the newest
     #[arg(long, value_name = "NAME")]
@@ -27,18 +29,28 @@ pub struct RestoreArguments {
     /// Use the newest backup up to this time, in UTC: "2027-01-31 23:59:59"
     #[arg(long, value_name = "TIME", value_parser = parse_utc, conflicts_with = "backup")]
     pub before: Option<u64>,
+    /// Stop after the entry with this index, in the newest formation that has it
+    ///
+    /// That may be of a deleted group. With --backup, only its chain counts.
+    #[arg(long, value_name = "INDEX", conflicts_with = "before")]
+    pub index: Option<u64>,
     /// Do not ask for confirmation
     #[arg(long)]
     pub yes: bool,
 }
 
 pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
-    let RestoreArguments { group, all, backup, before, yes } = restore;
+    let RestoreArguments { group, all, backup, before, index, yes } = restore;
+    let name_in = |group_id: u64| match (backup, index) {
+        (_, None) => backup.clone(),
+        (Some(backup), Some(index)) => Some(format!("{backup}@{index}")),
+        (None, Some(index)) => Some(format!("{group_id}@{index}")),
+    };
     if *all {
         return many::all(&group.target, *before, *yes);
     }
     if let Some((catalog, group_id)) = many::in_catalog(group)? {
-        let selection = match backup.clone() {
+        let selection = match name_in(group_id) {
             Some(backup) => BackupSelection::Named { group_id, backup },
             None => BackupSelection::Newest { group_id: Some(group_id), before_seconds: *before },
         };
@@ -47,11 +59,14 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
     let target = &group.target;
     let group_id = unformed_group(group)?;
     let find =
-        ControlRequest::Restorable { group_id, backup: backup.clone(), before_seconds: *before };
+        ControlRequest::Restorable { group_id, backup: name_in(group_id), before_seconds: *before };
     let backup = ask(&target.via, find)?;
     let name = text(&backup["name"]);
     explain(target.json, &format!("Group {group_id} will begin with {name}:"));
     explain(target.json, &format!("{}. Whatever was written later is lost.", describe(&backup)));
+    if let Some(warning) = passed_over(target, &backup) {
+        explain(target.json, &warning);
+    }
     confirm_old_cluster_is_gone(target, *yes, "restore")?;
     begin(target, group_id, Some(name.to_string()))?;
     if target.json {
@@ -94,6 +109,26 @@ fn unformed_group(group: &GroupTarget) -> CliResult<u64> {
         0 => Ok(group_id),
         _ => Err(format!("group {group_id} exists, and is left as it is").into()),
     }
+}
+
+/// Says so if an older formation had gone beyond the beginning of that of `backup`. The restore
+/// does not depend on this look at `backup_to`.
+fn passed_over(target: &NodeTarget, backup: &Value) -> Option<String> {
+    let group_id = backup["group_id"].as_u64()?;
+    let storage = NodeArchive::of_group(&target.via, group_id).ok()?;
+    let formations = Archive::new(&storage).formations(group_id).ok()?;
+    let chosen =
+        formations.iter().position(|(_, it)| json!(it.formation) == backup["formation"])?;
+    let (first_index, _) = formations[chosen];
+    let (_, older) = formations[..chosen].iter().rfind(|(_, older)| older.index > first_index)?;
+    Some(format!(
+        "! An older formation of group {group_id} had reached index {} at {} UTC. The chosen one \
+         went on from index {first_index} or earlier, and lacks the entries in between. To restore \
+         the older one, add: --group {group_id} --backup {}",
+        older.index,
+        utc(older.made_at_seconds),
+        older.name
+    ))
 }
 
 /// The size and the age of a backup.

@@ -320,9 +320,9 @@ impl Group {
 
     /// Backs up the state of this replica to `archive` while the group runs, and completes when the
     /// backup is durable. Any replica will do: like a linearizable read, the backup includes every
-    /// entry that was committed before the call. It writes only what has changed, until the
-    /// increments outweigh the last full backup. If nothing was applied since the last backup, the
-    /// call returns that one. An archive may hold backups of many groups. See [`crate::backup`].
+    /// entry that was committed before the call. It writes only the entries since the last backup,
+    /// unless they outweigh the state or the log no longer has them. If there are none, the call
+    /// returns that backup. An archive may hold backups of many groups. See [`crate::backup`].
     ///
     /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader;
     /// `InvalidArgument` if the group's newest backup is of another cluster or of a later

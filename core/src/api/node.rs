@@ -16,7 +16,7 @@ use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::socket::OwnedSocket;
 use crate::runtime::{HealthReport, LoopCommand, NodeHandle, ProgramHandler, SteppedNode};
-use crate::security::Credentials;
+use crate::security::{BackupKey, Credentials};
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
@@ -185,6 +185,12 @@ impl Node {
     /// node was opened without any. Then nothing changes.
     pub fn set_credentials(&self, credentials: &Credentials) -> Result<()> {
         self.inner.handle.set_credentials(credentials)
+    }
+
+    /// Replaces the option `backup_key` of a running group. For `raftctl serve`.
+    #[doc(hidden)]
+    pub fn set_backup_key(&self, group_id: GroupId, keys: &str) -> Result<()> {
+        self.handle().set_backup_keys(group_id, BackupKey::parse_list(keys)?)
     }
 
     /// Takes over a connection from another node that the program has accepted, for example on the

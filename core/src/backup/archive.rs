@@ -1,19 +1,18 @@
 //! Finds, reads and removes the backups in an archive.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use super::listing::ArchiveListing;
 use super::names::{ArchiveObject, BackupChain, BackupPath, ROOT};
-use super::{Backup, BackupManifest, Proceed};
+use super::objects::ChainObjects;
+use super::point::gap;
+use super::{Backup, Proceed, RestorePoint};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
-use crate::os::memory::Buffer;
-use crate::snapshot::block::BlockHash;
-use crate::snapshot::compression::unpack;
-use crate::snapshot::Block;
+use crate::security::BackupKey;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::GroupId;
+use crate::types::ids::{GroupId, Index, Term, Uuid};
 use crate::types::storage::Storage;
 
 /// A removal gives up if the folder is not empty after this many passes.
@@ -22,19 +21,34 @@ const REMOVAL_PASSES_MAX: usize = 8;
 /// The backups in a storage. No node is needed.
 ///
 /// **Threads**: every method blocks while it calls the storage. **Errors**: `Corrupted`, which
-/// names the damaged object; `NewerFormat`; any error of the storage.
+/// names the damaged object; `NewerFormat`; `InvalidArgument` if a key is missing; any error of the
+/// storage.
 #[derive(Clone, Copy, Debug)]
 pub struct Archive<'a> {
     storage: &'a dyn Storage,
+    keys: &'a [BackupKey],
 }
 
-/// The blocks that have been read, and were intact.
-pub(super) type IntactBlocks = BTreeSet<(BackupChain, BlockHash, u32)>;
+/// A full backup and the increments that follow it. The group can be restored to each index from
+/// the first to the last.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct BackupSpan {
+    /// The full backup.
+    pub first: Backup,
+    /// The last increment, or else the full backup.
+    pub last: Backup,
+}
 
 impl<'a> Archive<'a> {
     /// The archive in a storage.
     pub fn new(storage: &'a dyn Storage) -> Archive<'a> {
-        Archive { storage }
+        Archive { storage, keys: &[] }
+    }
+
+    /// Gives it the keys of the option `backup_key`. Backups can be listed and removed without.
+    pub fn with_keys(self, keys: &'a [BackupKey]) -> Archive<'a> {
+        Archive { keys, ..self }
     }
 
     /// The ids of the groups that have backups, deleted or not, in order.
@@ -49,9 +63,35 @@ impl<'a> Archive<'a> {
         Ok(self.describe_all(&self.listing(group_id)?))
     }
 
+    /// What can be restored of one group id or of all, oldest first. A gap, a damaged manifest and
+    /// an object that does not belong there are errors in the list.
+    pub fn spans(&self, group_id: Option<GroupId>) -> Result<Vec<Result<BackupSpan>>> {
+        let listings = match group_id {
+            Some(group_id) => vec![self.listing(group_id)?],
+            None => self.listings()?.into_values().collect(),
+        };
+        let mut found = Vec::new();
+        for listing in &listings {
+            for chain in listing.chains() {
+                found.extend(listing.spans(chain).0.iter().map(|span| {
+                    let first = self.describe_path(span.first, listing)?;
+                    let last =
+                        Backup { bytes: first.bytes, ..self.describe_path(span.last, listing)? };
+                    Ok(BackupSpan { first, last })
+                }));
+                found.extend(first_gap(listing, chain).map(Err));
+            }
+            found.extend(listing.strays().iter().map(|name| Err(self.stray(name))));
+        }
+        // They were removed since the listing.
+        found.retain(|it| !it.as_ref().is_err_and(|error| error.code == Code::NotFound));
+        Ok(found)
+    }
+
     /// The newest backup of a group id that is not of a deleted generation. With `before_seconds`,
-    /// the newest one that was made no later than that. If its manifest is damaged, the call fails:
-    /// it never returns an older backup instead.
+    /// the newest one that was made no later than that. If it follows a gap, or its manifest is
+    /// damaged, the call fails: it never returns an older backup instead. With keys, it also fails
+    /// for a backup that is not encrypted.
     pub fn newest(&self, group_id: GroupId, before_seconds: Option<u64>) -> Result<Option<Backup>> {
         let listing = self.listing(group_id)?;
         if let Some(name) = listing.misnamed() {
@@ -59,19 +99,66 @@ impl<'a> Archive<'a> {
         }
         let is_early =
             |path: &BackupPath| before_seconds.is_none_or(|it| path.made_at_seconds <= it);
-        let newest = listing.undeleted().rfind(is_early);
-        newest.map(|path| self.describe_path(path, &listing)).transpose()
+        let Some(newest) = listing.undeleted().rfind(is_early) else { return Ok(None) };
+        self.check_authentic(newest.chain)?;
+        Ok(Some(RestorePoint::of(*self, &listing, newest)?.backup().clone()))
     }
 
     /// The backup with this [name](Backup::name). Fails with `NotFound` if there is none.
     pub fn describe(&self, name: &str) -> Result<Backup> {
-        let path = parse(name)?;
-        self.describe_path(path, &self.listing(path.chain.group_id)?)
+        Ok(RestorePoint::named(*self, name)?.backup().clone())
     }
 
-    /// Reads the whole backup with this name, and verifies the hash of each block.
+    /// Reads all that a restore of the backup with this name reads, and verifies it.
     pub fn verify_backup(&self, name: &str) -> Result<()> {
-        self.verify_path(parse(name)?, &mut IntactBlocks::new(), &|| Ok(()))
+        RestorePoint::named(*self, name)?.verify(&|| Ok(()))
+    }
+
+    /// The newest backup of a formation, if it has entries that a log lacks whose last entry has
+    /// this term and index. A recovery from that log loses them.
+    pub fn ahead_of(
+        &self,
+        group_id: GroupId,
+        formation: Uuid,
+        last_entry: (Term, Index),
+    ) -> Result<Option<Backup>> {
+        self.ahead_in(&self.listing(group_id)?, formation, last_entry)
+    }
+
+    pub(crate) fn ahead_in(
+        &self,
+        listing: &ArchiveListing,
+        formation: Uuid,
+        (term, index): (Term, Index),
+    ) -> Result<Option<Backup>> {
+        let (Some(path), false) =
+            (listing.newest_of(formation), listing.is_acknowledged(formation))
+        else {
+            return Ok(None);
+        };
+        let backup = match self.describe_path(path, listing) {
+            Err(error) if error.code == Code::Corrupted => Backup::named(path),
+            backup => backup?,
+        };
+        Ok((backup.index > index || backup.term > term).then_some(backup))
+    }
+
+    /// The last backup of each formation of a group id, oldest first, as far as its name describes
+    /// it. Each comes with the index of the formation's first backup.
+    pub fn formations(&self, group_id: GroupId) -> Result<Vec<(Index, Backup)>> {
+        let listing = self.listing(group_id)?;
+        let paths = Vec::from_iter(listing.undeleted());
+        let formations = paths.chunk_by(|a, b| a.chain.formation == b.chain.formation);
+        Ok(formations
+            .map(|paths| (paths[0].index, Backup::named(paths[paths.len() - 1])))
+            .collect())
+    }
+
+    /// Notes durably that an operator knows that a formation has gone further than its recovery.
+    /// The members then stop reporting that. Its backups stay.
+    pub fn acknowledge(&self, group_id: GroupId, formation: Uuid) -> Result<()> {
+        self.storage.put(&ArchiveObject::Acknowledgement(group_id, formation).name(), &[])?;
+        self.storage.sync()
     }
 
     /// Whether a group id has a backup, intact or not, that is not of a deleted generation.
@@ -132,15 +219,19 @@ impl<'a> Archive<'a> {
         Ok(listing)
     }
 
-    /// The manifests go first, so that an interruption leaves no backup without its blocks. The
-    /// next pass finds any manifest that was stored while its blocks were still there.
+    /// The increments go first and the blocks last, so that an interruption leaves no backup
+    /// without what it needs. The next pass finds any manifest that was stored meanwhile.
     pub(super) fn remove_chain(&self, chain: BackupChain, proceed: Proceed) -> Result<()> {
         for _ in 0..REMOVAL_PASSES_MAX {
             let listing = self.listing(chain)?;
             if listing.chains().next().is_none() {
                 return Ok(());
             }
-            self.remove_objects(listing.paths().map(ArchiveObject::Manifest), proceed)?;
+            for are_increments in [true, false] {
+                let paths = listing.manifests(chain).rev();
+                let paths = paths.filter(|path| path.is_increment() == are_increments);
+                self.remove_objects(paths.map(ArchiveObject::Manifest), proceed)?;
+            }
             let blocks = listing.blocks(chain).map(|hash| ArchiveObject::Block(chain, hash));
             self.remove_objects(blocks, proceed)?;
         }
@@ -166,20 +257,16 @@ impl<'a> Archive<'a> {
 
     /// Lists the folder of a group id, or one below it.
     pub(crate) fn listing(&self, folder: impl Display) -> Result<ArchiveListing> {
-        let mut listing = ArchiveListing::default();
-        for name in self.storage.list(&format!("{ROOT}{folder}/"))? {
-            listing.add(name);
-        }
-        Ok(listing)
+        Ok(ArchiveListing::from_iter(self.storage.list(&format!("{ROOT}{folder}/"))?))
     }
 
     /// Lists the whole archive. `None` has the objects outside the folders of groups.
     pub(super) fn listings(&self) -> Result<BTreeMap<Option<GroupId>, ArchiveListing>> {
-        let mut listings = BTreeMap::<_, ArchiveListing>::new();
+        let mut names = BTreeMap::<_, Vec<String>>::new();
         for name in self.storage.list(ROOT)? {
-            listings.entry(name.strip_prefix(ROOT).and_then(group_of)).or_default().add(name);
+            names.entry(name.strip_prefix(ROOT).and_then(group_of)).or_default().push(name);
         }
-        Ok(listings)
+        Ok(names.into_iter().map(|(id, names)| (id, ArchiveListing::from_iter(names))).collect())
     }
 
     /// Leaves out the backups that were removed since the listing.
@@ -191,7 +278,11 @@ impl<'a> Archive<'a> {
 
     fn describe_path(&self, path: BackupPath, listing: &ArchiveListing) -> Result<Backup> {
         let is_deleted = listing.is_deleted(path.chain.generation());
-        Ok(Backup { is_deleted, ..self.manifest_at(path)?.backup() })
+        let backup = match self.objects(path.chain) {
+            Ok(objects) => objects.manifest(path)?.backup(),
+            Err(_) => Backup::named(path),
+        };
+        Ok(Backup { is_deleted, ..backup })
     }
 
     pub(super) fn stray(&self, name: &str) -> Error {
@@ -203,96 +294,41 @@ impl<'a> Archive<'a> {
         Error::rejected(Code::Corrupted, message)
     }
 
-    /// **Errors**: `NotFound` if no backup has this name.
-    pub(crate) fn read_manifest(&self, name: &str) -> Result<BackupManifest> {
-        self.manifest_at(parse(name)?)
+    /// **Errors**: `InvalidArgument` if the chain's key is missing.
+    pub(crate) fn objects(&self, chain: BackupChain) -> Result<ChainObjects<'a>> {
+        ChainObjects::new(*self, self.storage, self.keys, chain)
     }
 
-    pub(super) fn manifest_at(&self, path: BackupPath) -> Result<BackupManifest> {
-        let name = ArchiveObject::Manifest(path).name();
-        let mut content = Vec::new();
-        if !self.storage.get(&name, &mut content)? {
-            return Err(not_found(&path.to_string()));
-        }
-        BackupManifest::decode(&content, path, &self.display(&name))
+    /// The key of new chains.
+    pub(crate) fn key_id(&self) -> Option<u32> {
+        self.keys.first().map(BackupKey::id)
     }
 
-    /// Reads the manifest, and those of its blocks that are not `intact` yet. A read that indicates
-    /// damage is repeated once, since the read itself may have been at fault.
-    pub(super) fn verify_path(
-        &self,
-        path: BackupPath,
-        intact: &mut IntactBlocks,
-        proceed: Proceed,
-    ) -> Result<()> {
-        let manifest = twice(|| self.manifest_at(path))?;
-        let mut content = Buffer::default();
-        for block in manifest.snapshot.blocks.iter() {
-            let key = (path.chain, block.hash, block.bytes);
-            if !intact.contains(&key) {
-                proceed()?;
-                twice(|| self.read_block(&manifest, block, &mut content))?;
-                intact.insert(key);
-            }
-        }
-        Ok(())
-    }
-
-    /// Reads a block of a backup into `content`, and verifies its hash.
-    pub(crate) fn read_block(
-        &self,
-        manifest: &BackupManifest,
-        block: &Block,
-        content: &mut Buffer,
-    ) -> Result<()> {
-        self.block_in(manifest.path.chain, block, content)
-    }
-
-    pub(super) fn block_in(
-        &self,
-        chain: BackupChain,
-        block: &Block,
-        content: &mut Buffer,
-    ) -> Result<()> {
-        let name = ArchiveObject::Block(chain, block.hash).name();
-        content.reset(block.bytes as usize);
-        let what = if !self.storage.get(&name, content)? {
-            "is missing"
-        } else if !unpack(content, &block.hash, block.bytes) {
-            "is damaged: its content does not match the hash in its name"
-        } else if content.len() != block.bytes as usize {
-            "is intact, but the manifest is damaged: it gives another length"
-        } else {
+    /// Refuses to choose a plain chain where there is a key: whoever can write to the archive could
+    /// have made it.
+    pub(super) fn check_authentic(&self, chain: BackupChain) -> Result<()> {
+        if chain.key_id.is_some() || self.keys.is_empty() {
             return Ok(());
-        };
-        let message = format!("{} {what}. The backups that need it are lost", self.display(&name));
-        Err(Error::rejected(Code::Corrupted, message))
+        }
+        let message = format!(
+            "the chain {chain} is not encrypted, so `backup_key` cannot prove that it is yours: if \
+             it is, name its backup"
+        );
+        Err(Error::rejected(Code::InvalidArgument, message))
     }
 
-    fn display(&self, name: &str) -> String {
+    pub(super) fn display(&self, name: &str) -> String {
         self.storage.display(&printable(name, NAME_BYTES_MAX))
     }
 }
 
-/// Whether a failed read may be the fault of that one object, such as a bad sector.
-pub(super) fn is_damage(error: &Error) -> bool {
-    matches!(error.code, Code::Corrupted | Code::Io)
-}
-
-fn twice<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
-    read().or_else(|error| if is_damage(&error) { read() } else { Err(error) })
+/// The error for the first increment of a chain that nothing leads to.
+pub(super) fn first_gap(listing: &ArchiveListing, chain: BackupChain) -> Option<Error> {
+    let path = listing.spans(chain).1.into_iter().find(|path| path.number > 0)?;
+    let reached = listing.steps(chain, path.index).last().map(|last| last.index);
+    Some(gap(chain, reached, path.index))
 }
 
 fn group_of(folder: &str) -> Option<GroupId> {
     folder.split('/').next()?.parse().ok()
-}
-
-fn parse(name: &str) -> Result<BackupPath> {
-    BackupPath::parse(name).ok_or_else(|| not_found(name))
-}
-
-fn not_found(name: &str) -> Error {
-    let name = printable(name, NAME_BYTES_MAX);
-    let message = format!("the archive has no backup '{name}': see `raftctl backups list`");
-    Error::rejected(Code::NotFound, message)
 }

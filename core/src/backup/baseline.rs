@@ -6,23 +6,26 @@
 
 use super::listing::ArchiveListing;
 use super::names::{BackupChain, BackupPath};
-use super::{Archive, BackupManifest};
+use super::{Archive, BackupManifest, ChainTip};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::ids::{GroupId, Index, Uuid, FEATURE_LEVEL_INCREMENTS};
 
 #[derive(Default)]
 pub(crate) struct BackupBaseline {
     group_id: GroupId,
     listing: ArchiveListing,
-    /// The newest backup, unless it is known to be damaged.
-    previous: Option<BackupManifest>,
+    /// The key of new chains.
+    key_id: Option<u32>,
+    /// The newest state and the last backup of its chain, unless that is known to be damaged.
+    previous: Option<(BackupManifest, BackupManifest)>,
 }
 
 impl BackupBaseline {
-    /// No backup is added to the chain `damaged`, nor to one whose newest backup lacks a part.
+    /// No backup is added to the chain `damaged`, nor to one that has a gap or lacks a part.
     ///
-    /// **Errors**: `InvalidArgument` if the newest backup is of another cluster.
+    /// **Errors**: `InvalidArgument` if the newest backup is of another cluster, or if its key is
+    /// missing. Plain backups must not follow encrypted ones because a member lacks the option.
     pub(crate) fn read(
         archive: Archive,
         cluster: &str,
@@ -30,19 +33,15 @@ impl BackupBaseline {
         damaged: Option<BackupChain>,
     ) -> Result<BackupBaseline> {
         let listing = archive.listing(group_id)?;
-        let mut readable = None;
-        for path in listing.undeleted().rev().take_while(|path| Some(path.chain) != damaged) {
-            match archive.manifest_at(path) {
-                Ok(manifest) => {
-                    readable = Some(manifest);
-                    break;
-                }
-                Err(error) if matches!(error.code, Code::Corrupted | Code::NotFound) => {
-                    tracing::warn!(group = group_id, %error, "a backup is not relied on");
-                }
-                Err(error) => return Err(error),
+        let read = |path: BackupPath| match archive.objects(path.chain)?.manifest(path) {
+            Err(error) if matches!(error.code, Code::Corrupted | Code::NotFound) => {
+                tracing::warn!(group = group_id, %error, "a backup is not relied on");
+                Ok(None)
             }
-        }
+            manifest => manifest.map(Some),
+        };
+        let paths = listing.undeleted().rev().take_while(|path| Some(path.chain) != damaged);
+        let readable = paths.filter_map(|path| read(path).transpose()).next().transpose()?;
         if let Some(other) = readable.as_ref().filter(|it| it.origin.cluster != cluster) {
             let message = format!(
                 "the archive belongs to another cluster than '{cluster}', whose backup {} it has: \
@@ -51,11 +50,24 @@ impl BackupBaseline {
             );
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
-        let previous = readable.filter(|it| {
-            Some(it.path) == listing.newest()
-                && listing.has_blocks(it.path.chain, &it.snapshot.blocks)
-        });
-        Ok(BackupBaseline { group_id, listing, previous })
+        let mut previous = None;
+        if let Some(state) = listing.newest_state().filter(|it| Some(it.chain) != damaged) {
+            let objects = archive.objects(state.chain)?;
+            let last = listing.paths().rfind(|path| path.chain == state.chain).unwrap_or(state);
+            let read_whole = |path| -> Result<Option<BackupManifest>> {
+                let known = readable.clone().filter(|manifest| manifest.path == path);
+                let manifest = known.map_or_else(|| read(path), |known| Ok(Some(known)))?;
+                Ok(manifest.filter(|manifest| objects.has_blocks(&listing, manifest)))
+            };
+            if listing.reaches(state.chain, last.index) {
+                previous = read_whole(state)?.zip(read_whole(last)?);
+            }
+        }
+        Ok(BackupBaseline { group_id, listing, key_id: archive.key_id(), previous })
+    }
+
+    pub(crate) fn listing(&self) -> &ArchiveListing {
+        &self.listing
     }
 
     /// Refuses a backup at `index` that a restore would pass over, or that would take the place of
@@ -66,8 +78,9 @@ impl BackupBaseline {
                            recovery has brought it back: copy what you need, and delete it";
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
-        let own = self.listing.paths().rfind(|path| path.chain.formation == formation);
-        let (Some(own), Some(newest)) = (own, self.newest()) else { return Ok(()) };
+        let chains = self.listing.chains().filter(|chain| chain.formation == formation);
+        let own = chains.filter_map(|chain| self.listing.manifests(chain).next_back()).max();
+        let (Some(own), Some(newest)) = (own, self.listing.newest()) else { return Ok(()) };
         if own.chain.formation_number < newest.chain.formation_number {
             let message = format!(
                 "a later formation of the group has been backed up into the archive, so this one \
@@ -88,29 +101,48 @@ impl BackupBaseline {
         Ok(())
     }
 
-    pub(super) fn newest(&self) -> Option<BackupPath> {
-        self.listing.newest()
+    /// The end of the newest chain, and its last backup, if it is of this formation and key,
+    /// and may be relied on.
+    pub(crate) fn tip(&self, formation: Uuid) -> Option<(ChainTip, &BackupManifest)> {
+        let (state, last) = self.previous.as_ref()?;
+        let chain = state.path.chain;
+        let is_own = chain.formation == formation && chain.key_id == self.key_id;
+        is_own.then(|| (ChainTip::resume(state, last, &self.listing), last))
     }
 
-    /// The newest backup, if it is of this formation and may be relied on.
-    pub(crate) fn previous(&self, formation: Uuid) -> Option<&BackupManifest> {
-        self.previous.as_ref().filter(|it| it.path.chain.formation == formation)
-    }
-
-    /// The chain of the next backup. A new one gets `id`.
-    pub(super) fn next_chain(&self, formation: Uuid, id: u32) -> BackupChain {
+    /// The chain of the next state, and the backup whose blocks that shares. A new chain gets `id`.
+    ///
+    /// **Errors**: `Unsupported` if there is a key, and the group's feature level is too low.
+    pub(super) fn next_chain(
+        &self,
+        formation: Uuid,
+        feature_level: u32,
+        id: u32,
+    ) -> Result<(BackupChain, Option<&BackupManifest>)> {
+        let BackupBaseline { group_id, key_id, .. } = *self;
+        let has_increments = feature_level >= FEATURE_LEVEL_INCREMENTS;
+        if key_id.is_some() && !has_increments {
+            let message = "backups are encrypted only once all members of the group are upgraded \
+                           from 1.0.0-rc.1, and no plain one is made with `backup_key`";
+            return Err(Error::rejected(Code::Unsupported, message));
+        }
         let last = self.listing.chains().rfind(|it| !self.listing.is_deleted(it.generation()));
         let Some(last) = last.filter(|last| last.formation == formation) else {
             let highest = self.listing.chains().next_back().map_or(0, |it| it.formation_number);
-            let group_id = self.group_id;
             let formation_number = highest.saturating_add(1);
-            return BackupChain { group_id, formation_number, formation, number: 1, id };
+            let first =
+                BackupChain { group_id, formation_number, formation, number: 1, id, key_id };
+            return Ok((first, None));
         };
         // Its full backup has failed, and is resumed, or another member is making it.
-        let is_begun = self.newest().is_none_or(|newest| newest.chain != last);
-        if is_begun || self.previous(formation).is_some_and(|it| !it.ends_its_chain()) {
-            return last;
+        if last.key_id == key_id && self.listing.paths().all(|path| path.chain != last) {
+            return Ok((last, None));
         }
-        BackupChain { number: last.number.saturating_add(1), id, ..last }
+        // 1.0.0-rc.1 knows no increments of entries, only states that share their blocks.
+        let base = self.previous.as_ref().map(|(_, last)| last);
+        let base =
+            base.filter(|it| it.path.chain == last && !has_increments && !it.ends_its_chain());
+        let next = BackupChain { number: last.number.saturating_add(1), id, key_id, ..last };
+        Ok((base.map_or(next, |_| last), base))
     }
 }

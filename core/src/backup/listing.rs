@@ -4,36 +4,75 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::names::{resembles_manifest, ArchiveObject, BackupChain, BackupPath};
 use crate::snapshot::block::BlockHash;
-use crate::snapshot::Block;
 use crate::types::charter::Generation;
+use crate::types::ids::{Index, Uuid};
 
 /// The objects of one group id, or of one of its folders.
 #[derive(Default)]
 pub(crate) struct ArchiveListing {
+    /// The manifests, except for increments whose full backup has not been completed.
     paths: BTreeSet<BackupPath>,
     /// Every chain, even one that has only manifests or only blocks.
-    chains: BTreeMap<BackupChain, BTreeSet<BlockHash>>,
+    chains: BTreeMap<BackupChain, ChainListing>,
     /// The generations that are noted as deleted.
     deleted: BTreeSet<Generation>,
+    acknowledged: BTreeSet<Uuid>,
     /// The names that an archive does not use.
     strays: Vec<String>,
+    object_count: usize,
+}
+
+#[derive(Default)]
+struct ChainListing {
+    manifests: BTreeSet<BackupPath>,
+    blocks: BTreeSet<BlockHash>,
+}
+
+/// A state, and the increments that follow it without a gap.
+pub(super) struct ChainSpan {
+    pub(super) first: BackupPath,
+    pub(super) last: BackupPath,
+}
+
+impl FromIterator<String> for ArchiveListing {
+    fn from_iter<I: IntoIterator<Item = String>>(names: I) -> ArchiveListing {
+        let mut listing = ArchiveListing::default();
+        for name in names {
+            listing.add(name);
+        }
+        for chain in Vec::from_iter(listing.chains()) {
+            let (_, unreachable) = listing.spans(chain);
+            for path in unreachable.iter().filter(|path| path.number == 0) {
+                listing.paths.remove(path);
+            }
+        }
+        listing
+    }
 }
 
 impl ArchiveListing {
-    pub(super) fn add(&mut self, name: String) {
+    fn add(&mut self, name: String) {
+        self.object_count += 1;
         match ArchiveObject::parse(&name) {
             Some(ArchiveObject::Manifest(path)) => {
-                self.chains.entry(path.chain).or_default();
+                self.chains.entry(path.chain).or_default().manifests.insert(path);
                 self.paths.insert(path);
             }
             Some(ArchiveObject::Block(chain, hash)) => {
-                self.chains.entry(chain).or_default().insert(hash);
+                self.chains.entry(chain).or_default().blocks.insert(hash);
             }
             Some(ArchiveObject::Deletion(_, generation)) => {
                 self.deleted.insert(generation);
             }
+            Some(ArchiveObject::Acknowledgement(_, formation)) => {
+                self.acknowledged.insert(formation);
+            }
             None => self.strays.push(name),
         }
+    }
+
+    pub(crate) fn object_count(&self) -> usize {
+        self.object_count
     }
 
     /// All backups, oldest first.
@@ -46,8 +85,17 @@ impl ArchiveListing {
         self.paths().filter(|path| !self.is_deleted(path.chain.generation()))
     }
 
-    pub(super) fn newest(&self) -> Option<BackupPath> {
+    pub(crate) fn newest(&self) -> Option<BackupPath> {
         self.undeleted().next_back()
+    }
+
+    pub(crate) fn newest_of(&self, formation: Uuid) -> Option<BackupPath> {
+        self.paths().rfind(|path| path.chain.formation == formation)
+    }
+
+    /// The last state in the last chain that has one. New increments belong in that chain.
+    pub(crate) fn newest_state(&self) -> Option<BackupPath> {
+        self.undeleted().filter(|path| !path.is_increment()).max_by_key(|path| path.chain)
     }
 
     /// All chains, oldest first.
@@ -55,18 +103,66 @@ impl ArchiveListing {
         self.chains.keys().copied()
     }
 
-    pub(super) fn blocks(&self, chain: BackupChain) -> impl Iterator<Item = BlockHash> + '_ {
-        self.chains.get(&chain).into_iter().flatten().copied()
+    /// All manifests of a chain, by index.
+    pub(super) fn manifests(
+        &self,
+        chain: BackupChain,
+    ) -> impl DoubleEndedIterator<Item = BackupPath> + '_ {
+        self.chains.get(&chain).into_iter().flat_map(|it| &it.manifests).copied()
     }
 
-    pub(super) fn has_blocks(&self, chain: BackupChain, blocks: &[Block]) -> bool {
-        let present = self.chains.get(&chain);
-        blocks.iter().all(|block| present.is_some_and(|it| it.contains(&block.hash)))
+    /// The names of a chain's blocks.
+    pub(super) fn blocks(&self, chain: BackupChain) -> impl Iterator<Item = BlockHash> + '_ {
+        self.chains.get(&chain).into_iter().flat_map(|it| &it.blocks).copied()
+    }
+
+    pub(super) fn has_block(&self, chain: BackupChain, name: &BlockHash) -> bool {
+        self.chains.get(&chain).is_some_and(|it| it.blocks.contains(name))
+    }
+
+    /// The spans of a chain, and the increments that are in none.
+    pub(super) fn spans(&self, chain: BackupChain) -> (Vec<ChainSpan>, Vec<BackupPath>) {
+        let mut spans: Vec<ChainSpan> = Vec::new();
+        let mut unreachable = Vec::new();
+        for path in self.manifests(chain) {
+            match (path.after, spans.last_mut()) {
+                (None, _) => spans.push(ChainSpan { first: path, last: path }),
+                (Some(after), Some(span)) if after <= span.last.index => span.last = path,
+                _ => unreachable.push(path),
+            }
+        }
+        (spans, unreachable)
+    }
+
+    /// A state of the chain, and the increments that lead from it towards `index`. They end before
+    /// that index if there is a gap. Two leaders may have stored the same entries.
+    pub(super) fn steps(&self, chain: BackupChain, index: Index) -> Vec<BackupPath> {
+        let is_state = |path: &BackupPath| !path.is_increment() && path.index <= index;
+        let Some(state) = self.manifests(chain).rfind(is_state) else { return Vec::new() };
+        let mut steps = vec![state];
+        let mut reached = state.index;
+        for path in self.manifests(chain) {
+            let continues = path.after.is_some_and(|after| (after..path.index).contains(&reached));
+            if continues && reached < index {
+                reached = path.index;
+                steps.push(path);
+            }
+        }
+        steps
+    }
+
+    /// Whether the chain has the manifests that a restore to `index` needs.
+    pub(crate) fn reaches(&self, chain: BackupChain, index: Index) -> bool {
+        self.steps(chain, index).last().is_some_and(|last| last.index >= index)
     }
 
     /// Generation 0 is that of the groups without a catalog, which are never deleted.
     pub(super) fn is_deleted(&self, generation: Generation) -> bool {
         generation != 0 && self.deleted.contains(&generation)
+    }
+
+    pub(super) fn is_acknowledged(&self, formation: Uuid) -> bool {
+        self.acknowledged.contains(&formation)
     }
 
     /// Whether a group with this id was created after a backup, and has been deleted since. A

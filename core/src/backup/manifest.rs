@@ -12,13 +12,14 @@ use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::directory::CLUSTER_BYTES_MAX;
 use crate::machine::MachineKind;
 use crate::replica::Membership;
-use crate::snapshot::Manifest;
+use crate::snapshot::{Block, Manifest};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Uuid, FEATURE_LEVEL};
 
 const MAGIC: &[u8; 8] = b"raft-bak";
-/// The format version that this build writes, and the newest that it reads.
-const FORMAT_VERSION: u32 = 1;
+/// The newest format version, which is that of an increment.
+const FORMAT_VERSION: u32 = 2;
+const FORMAT_VERSION_OF_STATES: u32 = 1;
 const HEAD_BYTES: usize = 12;
 const CRC_BYTES: usize = 4;
 
@@ -38,15 +39,20 @@ pub(crate) struct BackupOrigin {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupManifest {
-    pub(super) path: BackupPath,
+    pub(crate) path: BackupPath,
     pub(crate) origin: BackupOrigin,
+    /// The stream of an increment is its entries: see `increment.rs`.
     pub(crate) snapshot: Manifest,
+    /// Only in a small increment: the object of its only block.
+    pub(super) inline_block: Bytes,
+    /// Only in an increment: the checksum of its last entry's data.
+    pub(super) last_entry_crc: Option<u32>,
     /// Total size of the blocks that this backup added to its chain, as they are stored.
     pub(super) written_bytes: u64,
     /// The size of the chain's full backup, before any compression.
-    full_bytes: u64,
+    pub(super) full_bytes: u64,
     /// The size of its increments, up to this one.
-    increments_bytes: u64,
+    pub(super) increments_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -67,10 +73,14 @@ struct BackupFields {
     full_bytes: u64,
     #[prost(uint64, tag = "8")]
     increments_bytes: u64,
+    #[prost(bytes = "bytes", tag = "9")]
+    inline_block: Bytes,
+    #[prost(fixed32, optional, tag = "10")]
+    last_entry_crc: Option<u32>,
 }
 
 impl BackupManifest {
-    /// An increment of `base`, or else a full backup.
+    /// A state. It is a full backup, unless it shares the blocks of `base`.
     pub(super) fn new(
         path: BackupPath,
         origin: BackupOrigin,
@@ -86,7 +96,16 @@ impl BackupManifest {
                 (it.full_bytes, it.increments_bytes.saturating_add(written_bytes + own_bytes))
             }
         };
-        BackupManifest { path, origin, snapshot, written_bytes, full_bytes, increments_bytes }
+        BackupManifest {
+            path,
+            origin,
+            snapshot,
+            inline_block: Bytes::new(),
+            last_entry_crc: None,
+            written_bytes,
+            full_bytes,
+            increments_bytes,
+        }
     }
 
     /// Whether the increments outweigh the full backup.
@@ -94,10 +113,13 @@ impl BackupManifest {
         self.increments_bytes > self.full_bytes
     }
 
-    /// Whether a backup of the same state with this membership would restore the same group.
-    pub(crate) fn describes(&self, membership: &Membership) -> bool {
-        let own = self.membership();
-        (voters(&own), own.machine_version()) == (voters(membership), membership.machine_version())
+    /// The blocks that are objects of the chain.
+    pub(super) fn stored_blocks(&self) -> &[Block] {
+        if self.inline_block.is_empty() {
+            &self.snapshot.blocks
+        } else {
+            &[]
+        }
     }
 
     pub(crate) fn membership(&self) -> Membership {
@@ -110,21 +132,18 @@ impl BackupManifest {
         let point = &self.snapshot.point;
         let membership = self.membership();
         Backup {
-            group_id: point.group_id,
-            index: point.index,
             term: point.term,
-            bytes: self.snapshot.stream_bytes,
+            bytes: if self.path.is_increment() {
+                self.full_bytes
+            } else {
+                self.snapshot.stream_bytes
+            },
             written_bytes: self.written_bytes,
-            name: self.path.to_string(),
-            chain: self.path.chain.to_string(),
             cluster: self.origin.cluster.clone(),
-            formation: self.origin.formation,
-            generation: self.path.chain.generation(),
             data: self.origin.data.clone(),
             voters: voters(&membership),
-            machine_version: membership.machine_version(),
-            made_at_seconds: self.origin.made_at_seconds,
-            is_deleted: false,
+            machine_version: membership.machine_version_at(point.index + 1),
+            ..Backup::named(self.path)
         }
     }
 
@@ -138,10 +157,14 @@ impl BackupManifest {
             snapshot: self.snapshot.encode().into(),
             full_bytes: self.full_bytes,
             increments_bytes: self.increments_bytes,
+            inline_block: self.inline_block.clone(),
+            last_entry_crc: self.last_entry_crc,
         };
+        let version =
+            if self.path.is_increment() { FORMAT_VERSION } else { FORMAT_VERSION_OF_STATES };
         let mut bytes = Vec::with_capacity(HEAD_BYTES + fields.encoded_len() + CRC_BYTES);
         bytes.extend_from_slice(MAGIC);
-        bytes.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
+        bytes.extend_from_slice(&version.to_le_bytes());
         bytes.extend_from_slice(&fields.encode_to_vec());
         let crc = crc32c::crc32c(&bytes);
         bytes.extend_from_slice(&crc.to_le_bytes());
@@ -154,8 +177,7 @@ impl BackupManifest {
     /// **Errors**: `Corrupted`; `NewerFormat`.
     pub(super) fn decode(bytes: &[u8], path: BackupPath, shown: &str) -> Result<BackupManifest> {
         let damaged = |what: &str| {
-            let message =
-                format!("{shown} is damaged: {what}. Its backup is lost: use another one");
+            let message = format!("{shown} is damaged: {what}. The backups that need it are lost");
             Error::rejected(Code::Corrupted, message)
         };
         let newer = |what: String| {
@@ -212,12 +234,23 @@ impl BackupManifest {
         if fields.cluster.len() > CLUSTER_BYTES_MAX {
             return Err(damaged("the name of the cluster is too long"));
         }
-        let BackupFields { cluster, data, written_bytes, full_bytes, increments_bytes, .. } =
-            fields;
-        let formation = path.chain.formation;
-        let made_at_seconds = path.made_at_seconds;
-        let origin = BackupOrigin { cluster, formation, machine_kind, data, made_at_seconds };
-        Ok(BackupManifest { path, origin, snapshot, written_bytes, full_bytes, increments_bytes })
+        let origin = BackupOrigin {
+            cluster: fields.cluster,
+            formation: path.chain.formation,
+            machine_kind,
+            data: fields.data,
+            made_at_seconds: path.made_at_seconds,
+        };
+        Ok(BackupManifest {
+            path,
+            origin,
+            snapshot,
+            inline_block: fields.inline_block,
+            last_entry_crc: fields.last_entry_crc,
+            written_bytes: fields.written_bytes,
+            full_bytes: fields.full_bytes,
+            increments_bytes: fields.increments_bytes,
+        })
     }
 }
 

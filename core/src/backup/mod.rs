@@ -5,8 +5,8 @@
 //! See `docs/operations/backups.md` for usage.
 //!
 //! An archive consists of *chains*. A chain is a folder with one full backup of one group, and its
-//! increments. It needs nothing outside it, and is only ever deleted whole. So those who write and
-//! those who delete need neither a lock nor a clock.
+//! *increments*, which are the entries that followed. It needs nothing outside it, and is only ever
+//! deleted whole. So those who write and those who delete need neither a lock nor a clock.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -17,27 +17,34 @@ use crate::types::ids::{GroupId, Index, Term, Uuid};
 
 mod archive;
 mod baseline;
+mod increment;
 mod listing;
 mod manifest;
 mod names;
+mod objects;
+mod point;
 mod retention;
 #[cfg(test)]
 mod tests;
 mod verification;
 mod writer;
 
-pub use archive::Archive;
+pub use archive::{Archive, BackupSpan};
 pub(crate) use baseline::BackupBaseline;
+pub(crate) use increment::{ChainTip, Extension};
+pub(crate) use listing::ArchiveListing;
 pub(crate) use manifest::{BackupManifest, BackupOrigin};
-pub(crate) use names::{BackupChain, BackupPath, ROOT};
+pub(crate) use names::{is_acknowledgement, BackupChain, BackupPath, ROOT};
+pub(crate) use point::RestorePoint;
 pub(crate) use retention::{Retention, VerificationCache};
 pub use verification::{list, verify};
-pub(crate) use writer::BackupWriter;
+pub(crate) use writer::{confirm, BackupWriter};
 
 /// Fails if the work has been cancelled. It is called before each block.
 pub(crate) type Proceed<'a> = &'a dyn Fn() -> crate::types::error::Result<()>;
 
-/// A backup of a group.
+/// A backup of a group. If it is encrypted and was listed without its key, only the fields that its
+/// name reveals are set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Backup {
@@ -49,13 +56,14 @@ pub struct Backup {
     pub term: Term,
     /// The `data` with which a catalog has created the group.
     pub data: Bytes,
-    /// The length of the state in bytes.
+    /// The length of the state in bytes, as of the full backup of its chain.
     pub bytes: u64,
-    /// Bytes of the state that were written because its chain did not have them yet. 0 if
+    /// The bytes of the state or the entries that were written for it, after compression. 0 if
     /// nothing was applied since an earlier backup; [`Group::backup`](crate::Group::backup) then
     /// returns that backup.
     pub written_bytes: u64,
-    /// Identifies the backup in its archive.
+    /// Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the
+    /// state after that entry. The folder is a group's id, or any longer part of a name.
     pub name: String,
     /// The folder of its chain: a full backup and its increments, which are removed together.
     pub chain: String,
@@ -73,4 +81,27 @@ pub struct Backup {
     pub made_at_seconds: u64,
     /// Whether a catalog has deleted this generation of the group since.
     pub is_deleted: bool,
+}
+
+impl Backup {
+    /// What its name says.
+    fn named(path: BackupPath) -> Backup {
+        Backup {
+            group_id: path.chain.group_id,
+            index: path.index,
+            term: 0,
+            data: Bytes::new(),
+            bytes: 0,
+            written_bytes: 0,
+            name: path.to_string(),
+            chain: path.chain.to_string(),
+            cluster: String::new(),
+            formation: path.chain.formation,
+            generation: path.chain.generation(),
+            voters: 0,
+            machine_version: 0,
+            made_at_seconds: path.made_at_seconds,
+            is_deleted: false,
+        }
+    }
 }

@@ -3,6 +3,7 @@
 //!
 //! Operators see the name of a chain or of a backup without [`ROOT`].
 
+use std::cmp::Ordering;
 use std::fmt;
 
 use crate::snapshot::block::BlockHash;
@@ -13,6 +14,7 @@ use crate::types::ids::{GroupId, Index, Uuid};
 pub(crate) const ROOT: &str = "backups/";
 const MANIFEST: &str = "manifest-";
 const DELETION: &str = "deleted-";
+const ACKNOWLEDGEMENT: &str = "acknowledged-";
 
 /// The folder of a full backup and its increments. A later chain of a group is greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,14 +27,19 @@ pub(crate) struct BackupChain {
     pub(super) number: u32,
     /// Tells it from a chain that another member has begun at the same time.
     pub(super) id: u32,
+    /// The key with which its objects are encrypted.
+    pub(super) key_id: Option<u32>,
 }
 
-/// Where the manifest of a backup is. A later backup of a group is greater.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// Where the manifest of a backup is. One with a later state of the group is greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BackupPath {
     pub(crate) chain: BackupChain,
     pub(crate) index: Index,
-    /// Counts the backups of the chain, and so orders those of one index.
+    /// For an increment, the index after which its entries begin. Any other backup holds a state.
+    pub(super) after: Option<Index>,
+    /// Counts the backups of the chain, and so orders those of one index. It is 0 for an increment
+    /// that was stored while the full backup was still being written.
     pub(super) number: u32,
     pub(crate) made_at_seconds: u64,
     /// Tells it from a backup that another member has made at the same time.
@@ -46,6 +53,8 @@ pub(super) enum ArchiveObject {
     Block(BackupChain, BlockHash),
     /// The note that this generation of the group is deleted.
     Deletion(GroupId, Generation),
+    /// The note that an operator knows that a recovery has lost entries of this formation.
+    Acknowledgement(GroupId, Uuid),
 }
 
 impl ArchiveObject {
@@ -56,6 +65,10 @@ impl ArchiveObject {
             ArchiveObject::Deletion(group_id, generation) => {
                 format!("{ROOT}{group_id}/{DELETION}{generation}")
             }
+            ArchiveObject::Acknowledgement(group_id, formation) => {
+                let formation = u128::from_be_bytes(formation.0);
+                format!("{ROOT}{group_id}/{ACKNOWLEDGEMENT}{formation:032x}")
+            }
         }
     }
 
@@ -64,6 +77,8 @@ impl ArchiveObject {
         let (folder, file) = name.strip_prefix(ROOT)?.rsplit_once('/')?;
         let object = if let Some(generation) = file.strip_prefix(DELETION) {
             ArchiveObject::Deletion(folder.parse().ok()?, generation.parse().ok()?)
+        } else if let Some(formation) = file.strip_prefix(ACKNOWLEDGEMENT) {
+            ArchiveObject::Acknowledgement(folder.parse().ok()?, parse_formation(formation)?)
         } else if let Some(fields) = file.strip_prefix(MANIFEST) {
             let mut fields = fields.split('-');
             ArchiveObject::Manifest(BackupPath {
@@ -72,12 +87,22 @@ impl ArchiveObject {
                 number: fields.next()?.parse().ok()?,
                 made_at_seconds: fields.next()?.parse().ok()?,
                 id: u32::from_str_radix(fields.next()?, 16).ok()?,
+                after: fields.nth(1).and_then(|after| after.parse().ok()),
             })
         } else {
             ArchiveObject::Block(BackupChain::parse(folder)?, BlockHash::parse(file)?)
         };
         (object.name() == name).then_some(object)
     }
+}
+
+/// Whether a name is that of an acknowledgement, which an operator may store.
+pub(crate) fn is_acknowledgement(name: &str) -> bool {
+    matches!(ArchiveObject::parse(name), Some(ArchiveObject::Acknowledgement(..)))
+}
+
+fn parse_formation(digits: &str) -> Option<Uuid> {
+    Some(Uuid(u128::from_str_radix(digits, 16).ok()?.to_be_bytes()))
 }
 
 /// Whether an object that cannot be parsed is probably a manifest that was renamed or moved.
@@ -101,20 +126,26 @@ impl BackupChain {
         Some(BackupChain {
             group_id: fields.next()?.parse().ok()?,
             formation_number: fields.next()?.parse().ok()?,
-            formation: Uuid(u128::from_str_radix(fields.next()?, 16).ok()?.to_be_bytes()),
+            formation: parse_formation(fields.next()?)?,
             number: fields.next()?.parse().ok()?,
             id: u32::from_str_radix(fields.next()?, 16).ok()?,
+            key_id: fields.next().and_then(|id| u32::from_str_radix(id, 16).ok()),
         })
     }
 }
 
 impl fmt::Display for BackupChain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}-{:08x}", self.formation_folder(), self.number, self.id)
+        write!(f, "{}/{}-{:08x}", self.formation_folder(), self.number, self.id)?;
+        self.key_id.map_or(Ok(()), |key_id| write!(f, "-{key_id:08x}"))
     }
 }
 
 impl BackupPath {
+    pub(super) fn is_increment(&self) -> bool {
+        self.after.is_some()
+    }
+
     /// The inverse of `to_string`.
     pub(super) fn parse(backup: &str) -> Option<BackupPath> {
         match ArchiveObject::parse(&format!("{ROOT}{backup}"))? {
@@ -126,7 +157,25 @@ impl BackupPath {
 
 impl fmt::Display for BackupPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let BackupPath { chain, index, number, made_at_seconds, id } = self;
-        write!(f, "{chain}/{MANIFEST}{index}-{number}-{made_at_seconds}-{id:08x}")
+        let BackupPath { chain, index, number, made_at_seconds, id, after } = self;
+        write!(f, "{chain}/{MANIFEST}{index}-{number}-{made_at_seconds}-{id:08x}")?;
+        after.map_or(Ok(()), |after| write!(f, "-after-{after}"))
+    }
+}
+
+/// The index comes before the chain, because a chain goes on while the next one begins.
+impl Ord for BackupPath {
+    fn cmp(&self, other: &BackupPath) -> Ordering {
+        let key = |it: &BackupPath| {
+            let formation = (it.chain.group_id, it.chain.formation_number, it.chain.formation);
+            (formation, it.index, it.chain, it.number, it.made_at_seconds, it.id, it.after)
+        };
+        key(self).cmp(&key(other))
+    }
+}
+
+impl PartialOrd for BackupPath {
+    fn partial_cmp(&self, other: &BackupPath) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }

@@ -3,113 +3,171 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::archive::{is_damage, IntactBlocks};
+use super::listing::ArchiveListing;
 use super::names::{BackupChain, BackupPath};
+use super::objects::is_damage;
+use super::point::gap;
 use super::{Archive, Proceed};
 use crate::types::error::Result;
+use crate::types::ids::Index;
 
 const DAY_SECONDS: u64 = 86_400;
 
-/// Which backups are kept: see `retained_backups` and `retained_backup_days`.
-#[derive(Clone, Copy, Debug)]
+/// Which backups are kept: see `retained_backups`, `retained_backup_days` and
+/// `backup_retention_ms`.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Retention {
     pub(crate) backups: u64,
     pub(crate) days: u64,
+    pub(crate) span_ms: u64,
 }
 
 /// Whether backups were intact when they were last read.
 #[derive(Default)]
-pub(crate) struct VerificationCache(BTreeMap<BackupPath, bool>);
+pub(crate) struct VerificationCache {
+    states: BTreeMap<BackupPath, bool>,
+    /// Up to where the increments of a chain are intact; `None` if a part that they need is not.
+    increments: BTreeMap<BackupChain, Option<Index>>,
+}
 
 impl VerificationCache {
-    /// Reads a whole backup, and fails unless it is intact.
+    /// Reads what a restore of `path` needs and was not yet found intact, and fails unless it is.
     pub(crate) fn verify(
         &mut self,
         archive: Archive,
+        listing: &ArchiveListing,
         path: BackupPath,
         proceed: Proceed,
     ) -> Result<()> {
-        let verified = archive.verify_path(path, &mut IntactBlocks::new(), proceed);
-        match &verified {
-            Ok(()) => {
-                self.0.insert(path, true);
-            }
-            Err(error) if is_damage(error) => {
-                // The others of its chain may share the damage.
-                self.0.retain(|other, _| other.chain != path.chain);
-                self.0.insert(path, false);
-            }
-            Err(_) => {}
+        let chain = path.chain;
+        let objects = archive.objects(chain)?;
+        let steps = if path.is_increment() { listing.steps(chain, path.index) } else { vec![path] };
+        let reached = steps.last().map(|last| last.index);
+        if reached < Some(path.index) {
+            self.increments.insert(chain, None);
+            return Err(gap(chain, reached, path.index));
         }
-        verified
+        for step in steps {
+            if self.verdict(step) == Some(true) {
+                continue;
+            }
+            let verified = objects.verify(step, proceed);
+            match &verified {
+                Ok(()) if step.is_increment() => {
+                    self.increments.insert(chain, Some(step.index));
+                }
+                Ok(()) => {
+                    self.states.insert(step, true);
+                }
+                Err(error) if is_damage(error) => {
+                    // The other states of its chain may share the damage.
+                    self.states.retain(|other, is_intact| other.chain != chain || !*is_intact);
+                    self.states.extend((!step.is_increment()).then_some((step, false)));
+                    self.increments.extend(path.is_increment().then_some((chain, None)));
+                }
+                Err(_) => {}
+            }
+            verified?;
+        }
+        // A later state has made the increments before it needless.
+        if path.is_increment() && self.verdict(path) != Some(true) {
+            self.increments.insert(chain, Some(path.index));
+        }
+        Ok(())
+    }
+
+    /// Forgets what is intact of a chain, so that it is read again.
+    pub(crate) fn expire(&mut self, chain: BackupChain) {
+        self.states.retain(|path, _| path.chain != chain);
+        self.increments.remove(&chain);
     }
 
     pub(crate) fn has_damage(&self, chain: BackupChain) -> bool {
-        self.0.iter().any(|(path, is_intact)| path.chain == chain && !is_intact)
+        let is_damaged =
+            |(path, is_intact): (&BackupPath, &bool)| path.chain == chain && !is_intact;
+        self.increments.get(&chain) == Some(&None) || self.states.iter().any(is_damaged)
     }
 
-    fn is_damaged(&self, path: BackupPath) -> bool {
-        self.0.get(&path) == Some(&false)
+    fn verdict(&self, path: BackupPath) -> Option<bool> {
+        if !path.is_increment() {
+            return self.states.get(&path).copied();
+        }
+        match *self.increments.get(&path.chain)? {
+            Some(intact_index) => (path.index <= intact_index).then_some(true),
+            None => Some(false),
+        }
+    }
+
+    fn keep_only(&mut self, is_kept: impl Fn(BackupChain) -> bool) {
+        self.states.retain(|path, _| is_kept(path.chain));
+        self.increments.retain(|chain, _| is_kept(*chain));
     }
 }
 
 impl Retention {
-    /// `verified` has just been read. Before a chain is removed, so is each retained backup that
-    /// has no verdict yet.
+    /// Removes what `newest` has made needless, which `listing` has. Before a chain is removed,
+    /// that backup is read, and each retained one that has no verdict yet.
     pub(crate) fn apply(
         self,
         archive: Archive,
-        verified: BackupPath,
+        mut listing: ArchiveListing,
+        newest: BackupPath,
         verifications: &mut VerificationCache,
         proceed: Proceed,
     ) -> Result<()> {
-        if self.backups == 0 && self.days == 0 {
-            verifications.0.clear();
+        if self == Retention::default() {
+            verifications.keep_only(|chain| chain == newest.chain);
             return Ok(());
         }
-        let is_own = |chain: BackupChain| chain.formation == verified.chain.formation;
-        let mut intact_blocks = IntactBlocks::new();
+        let is_own = |chain: BackupChain| chain.formation == newest.chain.formation;
         loop {
-            // Reading may take long, and a backup that has been removed meanwhile must not count.
-            let listing = archive.listing(verified.chain.group_id)?;
-            let own = listing.paths().filter(|path| is_own(path.chain) && *path <= verified);
-            let mut paths: Vec<BackupPath> = own.collect();
-            if paths.last() != Some(&verified) {
+            let (mut paths, later): (Vec<_>, Vec<_>) =
+                listing.paths().filter(|path| is_own(path.chain)).partition(|path| *path <= newest);
+            if paths.last() != Some(&newest) || verifications.verdict(newest) == Some(false) {
                 return Ok(());
             }
-            verifications.0.retain(|path, _| paths.binary_search(path).is_ok());
+            verifications.keep_only(|chain| listing.manifests(chain).next().is_some());
             // A damaged one stays as long as an intact one would: the reads may have been at fault.
             let mut kept = self.kept(&paths);
-            paths.retain(|path| !verifications.is_damaged(*path));
+            paths.retain(|path| verifications.verdict(*path) != Some(false));
             kept.append(&mut self.kept(&paths));
 
-            let needed: BTreeSet<BackupChain> = kept.iter().map(|path| path.chain).collect();
-            let older = listing.chains().filter(|chain| is_own(*chain) && *chain < verified.chain);
+            let needed = BTreeSet::from_iter(kept.iter().chain(&later).map(|path| path.chain));
+            let older = listing.chains().filter(|chain| is_own(*chain) && *chain < newest.chain);
             let expired: Vec<BackupChain> = older.filter(|chain| !needed.contains(chain)).collect();
-            kept.retain(|path| !verifications.0.contains_key(path));
+            // One whose key is gone is neither read nor relied on.
+            kept.retain(|it| {
+                verifications.verdict(*it).is_none() && archive.objects(it.chain).is_ok()
+            });
             if expired.is_empty() || kept.is_empty() {
                 return expired.into_iter().try_for_each(|it| archive.remove_chain(it, proceed));
             }
-            for path in kept {
-                let read = archive.verify_path(path, &mut intact_blocks, proceed);
-                match &read {
-                    Err(error) if is_damage(error) => {
+            for path in kept.into_iter().rev() {
+                if verifications.verdict(path).is_some() {
+                    continue;
+                }
+                match verifications.verify(archive, &listing, path, proceed) {
+                    Err(error) if is_damage(&error) => {
                         tracing::warn!(%error, "the retention does not count a damaged backup");
                     }
-                    _ => read.clone()?,
+                    verified => verified?,
                 }
-                verifications.0.insert(path, read.is_ok());
             }
+            // Reading may take long, and a backup that has been removed meanwhile must not count.
+            listing = archive.listing(newest.chain.group_id)?;
         }
     }
 
-    /// The backups to keep among `paths`, which are ordered. Dates only tell days apart: which
-    /// days are the most recent follows from the order, so age alone removes nothing.
+    /// The backups to keep among `paths`, which are ordered. Times count only from the newest, and
+    /// which days are the most recent follows from the order. So age alone removes nothing.
     fn kept(self, paths: &[BackupPath]) -> BTreeSet<BackupPath> {
         let mut kept = BTreeSet::new();
         let mut indexes = BTreeSet::new();
         let mut days = BTreeSet::new();
         let mut next_day = None;
+        let newest_seconds = paths.last().map_or(0, |newest| newest.made_at_seconds);
+        let start_seconds = newest_seconds.saturating_sub(self.span_ms.div_ceil(1000));
+        let mut is_in_span = self.span_ms > 0;
         for path in paths.iter().rev() {
             let is_recent = indexes.insert(path.index) && indexes.len() as u64 <= self.backups;
             let day = path.made_at_seconds / DAY_SECONDS;
@@ -117,9 +175,11 @@ impl Retention {
             let ends_day = next_day.replace(day) != Some(day);
             days.insert(day);
             // The day of the newest backup is not over, and does not count.
-            if is_recent || ends_day && days.len() as u64 <= self.days + 1 {
+            if is_recent || is_in_span || ends_day && days.len() as u64 <= self.days + 1 {
                 kept.insert(*path);
             }
+            // The first one from before the span has the state at its start.
+            is_in_span &= path.made_at_seconds >= start_seconds;
         }
         kept
     }

@@ -75,7 +75,8 @@ impl Source {
         };
         let storage = self.storage.clone();
         let proceed = Box::new(|| Ok(()));
-        let mut writer = BackupWriter::begin(storage, &baseline, snapshot, origin, point, proceed)?;
+        let mut writer =
+            BackupWriter::begin(storage, [].into(), &baseline, snapshot, origin, point, proceed)?;
         for it in 0..self.constant_parts {
             writer.take(&part(200 + it))?;
         }
@@ -89,11 +90,15 @@ impl Source {
     }
 
     fn retain(&self, backups: u64, days: u64) -> Result<()> {
+        self.apply(Retention { backups, days, span_ms: 0 })
+    }
+
+    fn apply(&self, retention: Retention) -> Result<()> {
         let listing = self.archive().listing(GROUP)?;
         let newest = listing.paths().rfind(|it| it.chain.formation == self.formation).unwrap();
         let mut verifications = VerificationCache::default();
-        verifications.verify(self.archive(), newest, &|| Ok(()))?;
-        Retention { backups, days }.apply(self.archive(), newest, &mut verifications, &|| Ok(()))
+        verifications.verify(self.archive(), &listing, newest, &|| Ok(()))?;
+        retention.apply(self.archive(), listing, newest, &mut verifications, &|| Ok(()))
     }
 
     fn indexes(&self) -> Vec<Index> {
@@ -367,7 +372,7 @@ fn a_file_that_is_no_manifest_fails_the_verification_but_not_a_restore() {
     assert!(source.damage().contains("notes has a name"));
     assert_eq!(source.newest(), Some(1));
     for name in ["", "../identity", "3/deleted-1"] {
-        assert_eq!(source.archive().read_manifest(name).unwrap_err().code, Code::NotFound);
+        assert_eq!(source.archive().describe(name).unwrap_err().code, Code::NotFound);
         assert_eq!(source.archive().remove(name).unwrap_err().code, Code::NotFound);
     }
 }
@@ -401,6 +406,19 @@ fn made_on(days: &[u64]) -> (Source, Vec<Backup>) {
     let on = |day: &u64| Source { now_seconds: day * 86_400 + 43_200, ..source.clone() };
     let made = days.iter().zip(1..).map(|(day, index)| on(day).back_up(index)).collect();
     (source, made)
+}
+
+#[test]
+fn a_span_of_time_keeps_the_chain_that_covers_its_start() {
+    for (span_days, kept) in
+        [(1, &[5, 6, 7][..]), (2, &[3, 4, 5, 6, 7]), (6, &[1, 2, 3, 4, 5, 6, 7])]
+    {
+        let (source, _) = made_on(&[100, 101, 102, 103, 105, 106, 107]);
+        source
+            .apply(Retention { span_ms: span_days * 86_400_000, ..Retention::default() })
+            .unwrap();
+        assert_eq!(source.indexes(), kept, "{span_days} days");
+    }
 }
 
 fn retained(backups: u64, kept_days: u64, days: &[u64]) -> Vec<Index> {
@@ -446,7 +464,7 @@ fn a_damaged_backup_takes_the_place_of_no_intact_one() {
 fn a_retention_does_not_count_on_a_backup_that_is_removed_while_it_reads() {
     let (source, made) = made_on(&[1; 5]);
     let remove = move |other: &Source| other.archive().remove(&made[2].chain).unwrap();
-    // After a listing and two reads for the newest backup, and the same for the next one.
-    source.interrupted(6, remove).0.retain(2, 0).unwrap();
+    // After a listing, and two reads for each of the two newest backups.
+    source.interrupted(5, remove).0.retain(2, 0).unwrap();
     assert_eq!(source.indexes(), [1, 2, 5]);
 }

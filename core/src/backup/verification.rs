@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::archive::first_gap;
 use super::listing::ArchiveListing;
-use super::names::BackupChain;
+use super::names::{BackupChain, BackupPath};
+use super::point::ending_at;
 use super::{Archive, Backup};
 use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
@@ -11,50 +13,93 @@ use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
 
-/// Lists all backups in an archive, by group and oldest first. A damaged manifest, or an object
-/// that does not belong there, is an error in the list.
+/// Like [`Archive::list`], without a key.
 pub fn list(archive: &dyn Storage) -> Result<Vec<Result<Backup>>> {
-    let archive = Archive::new(archive);
-    Ok(archive.listings()?.values().flat_map(|listing| archive.describe_all(listing)).collect())
+    Archive::new(archive).list()
 }
 
-/// Reads each block that a backup needs once, and verifies its hash. Returns an error for each
-/// damaged, renamed or missing object, and one if there is no backup: an empty list means that
-/// there are backups, and that each can be restored. Calls `progress` with the bytes read and the
-/// total. Backups that are made or removed meanwhile are left out.
+/// Like [`Archive::verify`], for an archive that needs no key.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
-    let archive = Archive::new(archive);
-    let listings = archive.listings()?;
-    let strays = listings.values().flat_map(ArchiveListing::strays);
-    let mut damage: Vec<Error> = strays.map(|name| archive.stray(name)).collect();
-    let mut chains = BTreeMap::<BackupChain, BTreeSet<(BlockHash, u32)>>::new();
-    for path in listings.values().flat_map(ArchiveListing::paths) {
-        match archive.manifest_at(path) {
-            Ok(manifest) => {
-                let blocks = manifest.snapshot.blocks.iter().map(|it| (it.hash, it.bytes));
-                chains.entry(path.chain).or_default().extend(blocks);
+    Archive::new(archive).verify(progress)
+}
+
+/// The blocks that a chain needs, each with the first backup that does.
+type NeededBlocks = BTreeMap<(BlockHash, u32), BackupPath>;
+
+impl Archive<'_> {
+    /// Lists all backups, by group and oldest first. A damaged manifest, or an object that does not
+    /// belong there, is an error in the list.
+    pub fn list(&self) -> Result<Vec<Result<Backup>>> {
+        Ok(self.listings()?.values().flat_map(|listing| self.describe_all(listing)).collect())
+    }
+
+    /// Reads each block that a backup needs once, and verifies its hash. Returns an error for each
+    /// gap, each damaged, renamed or missing object and each chain whose key is missing, and one if
+    /// there is no backup. So an empty list means that there are backups, and that each can be
+    /// restored. Calls `progress` with the bytes read and the total. Backups that are made or
+    /// removed meanwhile are left out.
+    pub fn verify(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
+        let listings = self.listings()?;
+        let strays = listings.values().flat_map(ArchiveListing::strays);
+        let mut damage: Vec<Error> = strays.map(|name| self.stray(name)).collect();
+        let mut chains = BTreeMap::<BackupChain, (NeededBlocks, Vec<Error>)>::new();
+        for listing in listings.values() {
+            for chain in BTreeSet::from_iter(listing.paths().map(|path| path.chain)) {
+                chains.insert(chain, self.read_manifests(listing, chain));
             }
-            Err(error) if error.code == Code::NotFound => {}
-            Err(error) => damage.push(error),
         }
-    }
-    if chains.is_empty() {
-        damage.push(Error::rejected(Code::Corrupted, "the archive has no backup"));
-    }
-    let all = chains.values().flatten().map(|(_, bytes)| u64::from(*bytes)).sum();
-    let mut content = Buffer::default();
-    let mut read = 0;
-    for (chain, blocks) in chains {
-        let mut errors = Vec::new();
-        for (hash, bytes) in blocks {
-            errors.extend(archive.block_in(chain, &Block { hash, bytes }, &mut content).err());
-            read += u64::from(bytes);
-            progress(read, all);
+        if chains.is_empty() {
+            damage.push(Error::rejected(Code::Corrupted, "the archive has no backup"));
         }
-        // A chain that is being removed has lost its manifests before any block.
-        if !errors.is_empty() && archive.listing(chain)?.paths().next().is_some() {
-            damage.append(&mut errors);
+        let needed = chains.values().flat_map(|(blocks, _)| blocks.keys());
+        let all = needed.map(|(_, bytes)| u64::from(*bytes)).sum();
+        let mut content = Buffer::default();
+        let mut read = 0;
+        for (chain, (blocks, mut errors)) in chains {
+            for ((hash, bytes), path) in blocks {
+                let block = Block { hash, bytes };
+                let verified = self.objects(chain)?.read_stored_block(&block, &mut content);
+                errors.extend(verified.err().map(|error| ending_before(error, path)));
+                read += u64::from(bytes);
+                progress(read, all);
+            }
+            // A chain that is being removed has lost its manifests before any block.
+            if !errors.is_empty() && self.listing(chain)?.paths().next().is_some() {
+                damage.append(&mut errors);
+            }
         }
+        Ok(damage)
     }
-    Ok(damage)
+
+    fn read_manifests(
+        &self,
+        listing: &ArchiveListing,
+        chain: BackupChain,
+    ) -> (NeededBlocks, Vec<Error>) {
+        let mut blocks = NeededBlocks::new();
+        let objects = match self.objects(chain) {
+            Ok(objects) => objects,
+            Err(error) => return (blocks, vec![error]),
+        };
+        let mut errors = Vec::from_iter(first_gap(listing, chain));
+        for path in listing.manifests(chain) {
+            match objects.manifest(path) {
+                Ok(manifest) => {
+                    for block in manifest.stored_blocks() {
+                        blocks.entry((block.hash, block.bytes)).or_insert(path);
+                    }
+                }
+                Err(error) if error.code == Code::NotFound => {}
+                Err(error) => errors.push(ending_before(error, path)),
+            }
+        }
+        (blocks, errors)
+    }
+}
+
+fn ending_before(error: Error, path: BackupPath) -> Error {
+    match path.after {
+        Some(after) => ending_at(error, path.chain, after),
+        None => error,
+    }
 }

@@ -1,4 +1,4 @@
-//! Writes a backup in this order: blocks, sync, manifest, sync. So a manifest never references a
+//! Writes a state in this order: blocks, sync, manifest, sync. So a manifest never references a
 //! block that could be lost in a power cut.
 //!
 //! The backup succeeds only if its chain is still the newest after that. A retention removes only
@@ -7,32 +7,39 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::names::{ArchiveObject, BackupPath};
-use super::{Archive, Backup, BackupBaseline, BackupManifest, BackupOrigin};
+use super::names::BackupPath;
+use super::{Archive, Backup, BackupBaseline, BackupManifest, BackupOrigin, ChainTip};
 use crate::deliberate::{is_on, Bug};
+use crate::security::BackupKey;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::compression::compress;
 use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::BlockSink;
 use crate::snapshot::{Block, Manifest, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::Uuid;
-use crate::types::storage::Storage;
+use crate::types::ids::{Uuid, FEATURE_LEVEL_COMPRESSION};
+use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
+
+/// A longer block is split, because it may not fit into an object once it is encrypted.
+const BLOCK_BYTES_MAX: usize = OBJECT_BYTES_MAX - BackupKey::OVERHEAD_BYTES;
 
 /// A backup in progress. It keeps the hashes of all blocks in memory. If it is dropped unfinished,
 /// its blocks stay in its chain, and the next backup reuses them.
 pub(crate) struct BackupWriter {
     storage: Arc<dyn Storage>,
+    keys: Arc<[BackupKey]>,
     /// Fails if the backup has been cancelled.
     proceed: Box<dyn Fn() -> Result<()> + Send>,
     origin: BackupOrigin,
     point: SnapshotPoint,
+    last_entry_crc: Option<u32>,
     path: BackupPath,
-    /// The newest backup when this one began.
+    /// The newest state when this one began.
     newest: Option<BackupPath>,
-    /// The backup of which this one is an increment.
+    listed_count: usize,
+    /// The backup whose blocks this one shares.
     base: Option<BackupManifest>,
-    /// The blocks that the chain has.
+    /// The names of the blocks that the chain has.
     present: BTreeSet<BlockHash>,
     blocks: Vec<Block>,
     stream_bytes: u64,
@@ -46,6 +53,7 @@ impl BackupWriter {
     /// `id` identifies this call, because two backups of the same snapshot may run concurrently.
     pub(crate) fn begin(
         storage: Arc<dyn Storage>,
+        keys: Arc<[BackupKey]>,
         baseline: &BackupBaseline,
         id: Uuid,
         origin: BackupOrigin,
@@ -53,36 +61,53 @@ impl BackupWriter {
         proceed: Box<dyn Fn() -> Result<()> + Send>,
     ) -> Result<BackupWriter> {
         let id = crc32c::crc32c(&id.0);
-        let chain = baseline.next_chain(origin.formation, id);
-        let base = baseline.previous(origin.formation).filter(|it| it.path.chain == chain).cloned();
-        let number = base.as_ref().map_or(1, |base| base.path.number.saturating_add(1));
+        let feature_level = point.feature_level();
+        let (chain, base) = baseline.next_chain(origin.formation, feature_level, id)?;
+        let number = base.map_or(1, |base| base.path.number.saturating_add(1));
         let made_at_seconds = origin.made_at_seconds;
-        let path = BackupPath { chain, index: point.index, number, made_at_seconds, id };
-        let present = Archive::new(&*storage).listing(chain)?.blocks(chain).collect();
+        let index = point.index;
+        let path = BackupPath { chain, index, after: None, number, made_at_seconds, id };
         Ok(BackupWriter {
+            present: Archive::new(&*storage).listing(chain)?.blocks(chain).collect(),
             storage,
+            keys,
             proceed,
             origin,
             point,
+            last_entry_crc: None,
             path,
-            newest: baseline.newest(),
-            base,
-            present,
+            newest: baseline.listing().newest_state(),
+            listed_count: baseline.listing().object_count(),
+            base: base.cloned(),
             blocks: Vec::new(),
             stream_bytes: 0,
-            compresses: false,
+            compresses: feature_level >= FEATURE_LEVEL_COMPRESSION,
             added_bytes: 0,
             written_bytes: 0,
         })
     }
 
-    pub(crate) fn with_compression(self, compresses: bool) -> BackupWriter {
-        BackupWriter { compresses, ..self }
+    /// Notes the CRC of the state's last entry, without which another leader begins a new chain.
+    pub(crate) fn set_last_entry_crc(&mut self, crc: u32) {
+        self.last_entry_crc = Some(crc);
     }
 
-    /// Adds the next block of the state. Returns whether the chain has it. If not, `put` must
-    /// follow.
-    pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
+    /// Where the increments that follow this state go.
+    pub(crate) fn tip(&self) -> ChainTip {
+        ChainTip::begin(self.path.chain, self.origin.clone(), &self.point, self.listed_count)
+    }
+
+    /// Adds the next block of the state if the chain has it. Otherwise `take` must follow.
+    pub(crate) fn reuse(&mut self, block: Block) -> Result<bool> {
+        let name = self.archive().objects(self.path.chain)?.block_name(&block.hash);
+        let is_present = self.present.contains(&name);
+        if is_present {
+            self.add(block)?;
+        }
+        Ok(is_present)
+    }
+
+    fn add(&mut self, block: Block) -> Result<()> {
         (self.proceed)()?;
         if self.blocks.len() == BLOCKS_MAX {
             let message =
@@ -91,37 +116,35 @@ impl BackupWriter {
         }
         self.blocks.push(block);
         self.stream_bytes += u64::from(block.bytes);
-        Ok(self.present.contains(&block.hash))
-    }
-
-    /// Stores the content of a block that was added.
-    pub(crate) fn put(&mut self, hash: BlockHash, content: &[u8]) -> Result<()> {
-        let frame = if self.compresses { compress(content) } else { None };
-        let object = frame.as_deref().map_or(content, Vec::as_slice);
-        self.put_object(ArchiveObject::Block(self.path.chain, hash), object)?;
-        self.present.insert(hash);
-        self.added_bytes += content.len() as u64;
-        self.written_bytes += object.len() as u64;
         Ok(())
     }
 
-    /// The blocks that were added.
-    pub(crate) fn blocks(&self) -> &[Block] {
-        &self.blocks
+    fn put(&mut self, block: Block, content: &[u8]) -> Result<()> {
+        self.add(block)?;
+        let frame = if self.compresses { compress(content) } else { None };
+        let object = frame.as_deref().map_or(content, Vec::as_slice);
+        let objects = self.archive().objects(self.path.chain)?;
+        objects.put_block(&block.hash, object)?;
+        let name = objects.block_name(&block.hash);
+        self.present.insert(name);
+        self.added_bytes += content.len() as u64;
+        self.written_bytes += object.len() as u64;
+        Ok(())
     }
 
     /// Completes the backup, which is durable on return. `None` if another backup or a removal has
     /// come in between, so that it must begin again.
     pub(crate) fn finish(mut self) -> Result<Option<Backup>> {
         let blocks = Arc::new(std::mem::take(&mut self.blocks));
-        if !is_on(Bug::NameBlocksBeforeTheyAreDurable) {
-            self.sync()?;
-        }
-        let archive = Archive::new(&*self.storage);
+        let archive = self.archive();
         let chain = self.path.chain;
+        let objects = archive.objects(chain)?;
+        if !is_on(Bug::NameBlocksBeforeTheyAreDurable) {
+            objects.sync()?;
+        }
         // A new chain displaces all others, which may have got a newer state meanwhile.
         if self.base.is_none() {
-            let newest = archive.listing(chain.group_id)?.newest();
+            let newest = archive.listing(chain.group_id)?.newest_state();
             if newest != self.newest && newest.is_some_and(|newest| newest.chain != chain) {
                 return Ok(None);
             }
@@ -131,55 +154,58 @@ impl BackupWriter {
             stream_bytes: self.stream_bytes,
             blocks,
             files: None,
+            entries_bytes: 0,
         };
         let origin = self.origin.clone();
         let base = self.base.as_ref();
         let mut manifest = BackupManifest::new(self.path, origin, snapshot, self.added_bytes, base);
         manifest.written_bytes = self.written_bytes;
-        self.put_object(ArchiveObject::Manifest(self.path), &manifest.encode())?;
-        self.sync()?;
-
-        let listing = archive.listing(chain.group_id)?;
-        if !listing.has_blocks(chain, &manifest.snapshot.blocks) {
-            // The chain was removed meanwhile, perhaps too early to take the manifest with it.
-            self.storage.remove(&ArchiveObject::Manifest(self.path).name())?;
-            return self.sync().map(|()| None);
-        }
-        if listing.newest().is_none_or(|newest| newest.chain != chain) {
-            return Ok(None);
-        }
-        let backup = manifest.backup();
-        let Backup { group_id: group, index, bytes, written_bytes, name, .. } = &backup;
-        tracing::info!(group, index, bytes, written_bytes, name, "a backup is stored");
-        Ok(Some(backup))
+        manifest.last_entry_crc = self.last_entry_crc;
+        objects.put_manifest(&manifest)?;
+        objects.sync()?;
+        confirm(archive, &[manifest])
     }
 
-    fn put_object(&self, object: ArchiveObject, content: &[u8]) -> Result<()> {
-        let name = object.name();
-        let path = || format!("{}: ", self.storage.display(&name));
-        self.storage.put(&name, content).map_err(|error| not_written(&path(), error))
-    }
-
-    fn sync(&self) -> Result<()> {
-        self.storage.sync().map_err(|error| not_written("the archive was not synced: ", error))
+    fn archive(&self) -> Archive<'_> {
+        Archive::new(&*self.storage).with_keys(&self.keys)
     }
 }
 
-/// Adds the consequence and the remedy to an error from the archive.
-fn not_written(path: &str, error: Error) -> Error {
-    let message = format!(
-        "{path}{}. There is no new backup; the next one resumes from what the archive has now",
-        error.message
-    );
-    Error { message, ..error }
+/// Returns the last of the backups that were just added to a chain, if that chain is still whole
+/// and the newest.
+pub(crate) fn confirm(archive: Archive, added: &[BackupManifest]) -> Result<Option<Backup>> {
+    let Some(last) = added.last() else { return Ok(None) };
+    let chain = last.path.chain;
+    let objects = archive.objects(chain)?;
+    let listing = archive.listing(chain.group_id)?;
+    let is_whole = if last.path.is_increment() {
+        listing.reaches(chain, last.path.index)
+    } else {
+        objects.has_blocks(&listing, last)
+    };
+    if !is_whole {
+        // The chain was removed meanwhile, perhaps too early to take these manifests with it.
+        added.iter().rev().try_for_each(|manifest| objects.remove_manifest(manifest.path))?;
+        return Ok(None);
+    }
+    if listing.newest_state().is_none_or(|newest| newest.chain != chain) {
+        return Ok(None);
+    }
+    let written_bytes = added.iter().map(|manifest| manifest.written_bytes).sum();
+    let backup = Backup { written_bytes, ..last.backup() };
+    let Backup { group_id: group, index, bytes, name, .. } = &backup;
+    tracing::info!(group, index, bytes, written_bytes, name, "a backup is stored");
+    Ok(Some(backup))
 }
 
-/// Adds the blocks that a state machine writes directly into the archive.
+/// Adds the blocks of a state.
 impl BlockSink for BackupWriter {
     fn take(&mut self, content: &[u8]) -> Result<()> {
-        let block = Block::of(content);
-        if !self.add(block)? {
-            self.put(block.hash, content)?;
+        for content in content.chunks(BLOCK_BYTES_MAX) {
+            let block = Block::of(content);
+            if !self.reuse(block)? {
+                self.put(block, content)?;
+            }
         }
         Ok(())
     }

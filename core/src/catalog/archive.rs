@@ -8,13 +8,12 @@ use std::sync::Arc;
 
 use super::agent::{Agent, TaskKind};
 use super::state::CatalogCommand;
-use crate::backup::{Archive, Backup};
+use crate::backup::{Archive, Backup, RestorePoint};
 use crate::deliberate::{is_on, Bug};
-use crate::os::memory::Buffer;
 use crate::runtime::Lane;
 use crate::store::waiting::unless;
 use crate::types::charter::{Generation, GENERATION_MAX};
-use crate::{Code, Error, GroupId, Pending, ProblemKind, Result, Role};
+use crate::{BackupKey, Code, Error, GroupId, Pending, ProblemKind, Result, Role};
 
 /// No clock and no archive may claim a higher generation, or they could use all of them up.
 pub const CLOCK_GENERATION_MAX: Generation = GENERATION_MAX / 2;
@@ -59,10 +58,11 @@ impl Agent {
         work: impl FnOnce(Archive<'_>) -> Result<T> + Send + 'static,
     ) -> Pending<'static, T> {
         let storage = self.archive.clone();
+        let keys = BackupKey::parse_list(&self.group.options().backup_key);
         self.scheduler.spawn_in(lane, move || {
             let message = "the catalog has no archive: give its options `backup_to`";
             let storage = storage.ok_or(Error::rejected(Code::InvalidArgument, message))?;
-            work(Archive::new(&*storage))
+            work(Archive::new(&*storage).with_keys(&keys?))
         })
     }
 
@@ -99,15 +99,14 @@ impl Agent {
         let applied = self.applied.clone();
         let cluster = self.node.identity().cluster.clone();
         let verifying = self.in_lane(Lane::Verification, move |archive| {
-            let backup = of_cluster(archive.describe(&name)?, &cluster)?;
-            let manifest = archive.read_manifest(&name)?;
-            let mut content = Buffer::default();
-            for block in manifest.snapshot.blocks.iter() {
+            let point = RestorePoint::named(archive, &name)?;
+            let backup = of_cluster(point.backup().clone(), &cluster)?;
+            point.verify(&|| {
                 if applied.ended.is_set() {
                     return Err(Error::rejected(Code::Stopped, "the catalog has ended"));
                 }
-                archive.read_block(&manifest, block, &mut content)?;
-            }
+                Ok(())
+            })?;
             Ok(backup)
         });
         verifying.await

@@ -139,6 +139,8 @@ impl Agent {
                 error.prefixed(&format!("group {group_id} cannot begin with that backup"))
             })?)
         };
+        // All founders must begin at one point, whatever is added to the archive meanwhile.
+        let backup = source.as_ref().map_or(backup, |source| source.name.clone());
         let founders = self.founders(members.clone()).await?;
         self.check_majority_has_space(members, "the group")?;
         self.check_unused(group_id).await?;

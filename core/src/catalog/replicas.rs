@@ -506,6 +506,10 @@ fn with_backups(mut options: GroupOptions, charter: &Charter, agent: &Agent) -> 
         options.backup_interval_ms = of_catalog.backup_interval_ms;
         options.retained_backups = of_catalog.retained_backups;
         options.retained_backup_days = of_catalog.retained_backup_days;
+        options.backup_retention_ms = of_catalog.backup_retention_ms;
+    }
+    if options.backup_key.is_empty() {
+        options.backup_key.clone_from(&agent.group.options().backup_key);
     }
     options.restore_from = if charter.backup.is_empty() { None } else { agent.backup_to.clone() };
     options

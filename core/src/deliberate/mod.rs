@@ -79,6 +79,10 @@ bugs! {
     NameBlocksBeforeTheyAreDurable,
     /// A backup is reported as removed before the removal is durable.
     RemoveABackupWithoutASync,
+    /// Increments go on after a skip, although the chain may have the skipped entry or its effect.
+    ContinueAChainAfterASkip,
+    /// A restore to an index replays the whole increment that has it.
+    RestoreBeyondThePoint,
     /// A group that was interrupted during formation continues without its `restore_from` backup.
     ForgetTheBackupAtARestart,
     /// A group forms empty although `backup_to` has backups of it.

@@ -205,10 +205,10 @@ fn group_counts(text: &mut MetricsText, counts: &GroupCounts) {
             "Groups led by this node that have three or more voters, and stop if one more fails.",
             counts.at_risk,
         ),
-        ("backed_up_groups", "Groups led by this node that have backup_to.", counts.backed_up),
+        ("backed_up_groups", "Groups that have backup_to on this node.", counts.backed_up),
         (
             "backup_failed_groups",
-            "Groups led by this node whose last backup failed.",
+            "Groups whose last backup or look at the archive failed on this node.",
             counts.backup_failed,
         ),
         ("pending_calls", "Calls of this node that are pending.", counts.pending_calls),
@@ -217,7 +217,7 @@ fn group_counts(text: &mut MetricsText, counts: &GroupCounts) {
         text.family(&format!("libraft_{name}"), "gauge", help);
         text.sample("", "", value);
     }
-    let help = "The highest age of the last backup among the groups that this node leads.";
+    let help = "The highest age of the last backup among the groups of this node.";
     text.family("libraft_backup_age_max_seconds", "gauge", help);
     text.sample("", "", seconds(counts.backup_age_ms_max));
     let help = "Members on the peer that have a problem, in the groups that this node leads.";
@@ -382,26 +382,26 @@ fn leader_metrics(text: &mut MetricsText, groups: &[GroupOverview<'_>]) {
     }
 }
 
-/// The leader runs the schedule, so only it reports on the backups.
+/// Each member reports what it sees in its own `backup_to`.
 fn backup_metrics(text: &mut MetricsText, groups: &[GroupOverview<'_>]) {
     type Value = fn(&GroupOverview<'_>) -> f64;
     let values: [(&str, &str, Value); 3] = [
-        ("age_seconds", "How long ago a verified backup last held the current state.", |group| {
+        ("age_seconds", "For how long the newest backup has lacked a change.", |group| {
             seconds(group.status.backup_age_ms)
         }),
         ("interval_seconds", "How often a backup is due.", |group| {
             seconds(group.backup_interval_ms())
         }),
-        ("failed", "1 if the last scheduled backup failed. The status says why.", |group| {
-            f64::from(group.status.backup_failure.is_some())
-        }),
+        (
+            "failed",
+            "1 if the last backup or look at the archive failed. The status says why.",
+            |group| f64::from(group.status.backup_failure.is_some()),
+        ),
     ];
     for (name, help, value) in values {
         text.family(&format!("libraft_group_backup_{name}"), "gauge", help);
-        for group in groups.iter().filter(|it| it.leads()) {
-            if group.backup_interval_ms() > 0 {
-                text.sample("", &labels(group), value(group));
-            }
+        for group in groups.iter().filter(|it| it.backup_interval_ms() > 0) {
+            text.sample("", &labels(group), value(group));
         }
     }
 }

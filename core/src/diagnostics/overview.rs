@@ -46,7 +46,7 @@ pub struct GroupCounts {
     pub at_risk: u64,
     /// Groups with any problem, also that of another member.
     pub troubled: u64,
-    /// Led groups with a schedule of backups.
+    /// Groups with a schedule of backups.
     pub backed_up: u64,
     /// Those of them whose last backup has failed.
     pub backup_failed: u64,
@@ -108,17 +108,17 @@ impl GroupCounts {
         self.troubled += u64::from(PROBLEMS.iter().any(|has_problem| has_problem(group)));
         self.pending_calls += group.status.pending_proposals;
         self.pending_bytes += group.status.pending_bytes;
+        if group.backup_interval_ms() > 0 {
+            self.backed_up += 1;
+            self.backup_failed += u64::from(group.status.backup_failure.is_some());
+            self.backup_age_ms_max = self.backup_age_ms_max.max(group.status.backup_age_ms);
+        }
         if !group.leads() {
             return;
         }
         for member in &group.members {
             *self.unhealthy_members.entry(member.node_id).or_default() +=
                 u64::from(!member.problem.is_empty());
-        }
-        if group.backup_interval_ms() > 0 {
-            self.backed_up += 1;
-            self.backup_failed += u64::from(group.status.backup_failure.is_some());
-            self.backup_age_ms_max = self.backup_age_ms_max.max(group.status.backup_age_ms);
         }
     }
 }

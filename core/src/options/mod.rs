@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::address::{check, check_dialable};
-use crate::security::{join_cluster_keys, Credentials};
+use crate::security::{join_cluster_keys, BackupKey, Credentials};
 use crate::types::checkpoint_store::CheckpointStore;
 use crate::types::connector::Connector;
 use crate::types::error::{Code, Error, Result};
@@ -128,9 +128,9 @@ pub struct NodeOptions {
     /// serves none. Each client takes a file descriptor, and may connect to every node. Without
     /// `cluster_key` or `certificate`, every client is an admin.
     pub clients_max: u64,
-    /// Compresses the snapshots that this node stores or sends, and its backups, with Zstandard.
-    /// Every node reads both forms, so you may change this at any start, node by node. What is
-    /// already stored stays as it is.
+    /// Compresses the snapshots that this node stores or sends, with Zstandard. Every node reads
+    /// both forms, so you may change this at any start, node by node. What is already stored stays
+    /// as it is. Backups are compressed without it.
     pub snapshot_compression: bool,
 }
 
@@ -238,7 +238,7 @@ impl InitialMember {
 
 /// The options of a group on one node. Set `group_id`, and set `initial_members` to form a new
 /// group; all others have defaults.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupOptions {
     /// The group's id within the cluster.
@@ -336,24 +336,41 @@ pub struct GroupOptions {
     /// This allows a rolling upgrade that enables new behaviour only when all members are ready. A
     /// member that does not support the active version is refused.
     pub machine_version: u64,
-    /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
-    /// backup. Give all members the same archive, and the same options for it. Several groups of a
-    /// cluster may share an archive. It is a path, s3://bucket/prefix, or a storage of your own.
+    /// The leader backs up the group to this archive every `backup_interval_ms`, and every member
+    /// reports whether the backups arrive there. Give all members the same archive, and the same
+    /// options for it. Several groups of a cluster may share an archive. It is a path,
+    /// s3://bucket/prefix, or a storage of your own.
     ///
     /// A new group does not form while the archive has backups of it, or cannot be read. It waits
     /// for `raftctl restore` or `raftctl start-empty`.
     pub backup_to: Option<Arc<dyn Storage>>,
-    /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
-    /// change.
+    /// How often the entries that were applied since the last backup are added to `backup_to`. If
+    /// all disks are lost, so are the writes of about this long.
     pub backup_interval_ms: u64,
-    /// At least this many of the newest backups stay in `backup_to`. Older ones are removed once a
-    /// newer backup has been verified, unless `retained_backup_days` keeps them or a backup that
-    /// stays builds on them. Backups from before a restore, a recovery or a deletion of the group
-    /// are never removed. If both options are 0, all backups stay.
+    /// At least this many of the newest backups stay in `backup_to`, full ones and increments
+    /// alike. A chain is removed when a later one has been verified, and neither this option nor
+    /// `retained_backup_days` nor `backup_retention_ms` keeps any of its backups. If all three are
+    /// 0, all chains stay. So do those from before a restore, a recovery or a deletion.
     pub retained_backups: u64,
     /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
     /// days that have one.
     pub retained_backup_days: u64,
+    /// The group stays restorable to any point within this time before its newest backup.
+    pub backup_retention_ms: u64,
+    /// Encrypts and authenticates the group's backups. `raftctl backup-key` generates a key. Older
+    /// keys may follow it, separated by spaces, and serve only for reading. Without the key, no
+    /// backup can be restored.
+    pub backup_key: String,
+}
+
+/// Keys must not appear in logs, so this shows only what identifies the group.
+impl fmt::Debug for GroupOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GroupOptions")
+            .field("group_id", &self.group_id)
+            .field("initial_members", &self.initial_members)
+            .finish_non_exhaustive()
+    }
 }
 
 impl GroupOptions {
@@ -401,9 +418,11 @@ impl Default for GroupOptions {
             member_text: String::new(),
             machine_version: 0,
             backup_to: None,
-            backup_interval_ms: 3_600_000,
+            backup_interval_ms: 60_000,
             retained_backups: 0,
             retained_backup_days: 0,
+            backup_retention_ms: 0,
+            backup_key: String::new(),
         }
     }
 }
@@ -588,6 +607,7 @@ impl GroupOptions {
         if self.member_text.contains('\0') {
             return Err(invalid("`member_text` has a NUL character, which ends a text in C"));
         }
+        BackupKey::parse_list(&self.backup_key)?;
         self.check_initial_members()
     }
 

@@ -120,15 +120,16 @@ mod start;
 mod tests;
 
 pub use self::core::Replica;
+pub(crate) use self::data::applied_log::AppliedLog;
 pub use self::data::conf_change::ConfChange;
-pub use self::data::effect::{Effects, Fetch, MachineWork, SendSnapshot};
+pub use self::data::effect::{Effects, Fetch, MachineWork, SendSnapshot, BATCH_ENTRIES_MAX};
 pub use self::data::entry::{key_of, payload_of, KeyTick, Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{
     ChangeRequest, DialFailures, ReplicaEvent, SilentNodes, StateHash, WantedRoom,
 };
 pub use self::data::held_log::{HeldLog, LogPart};
 pub use self::data::key_table::StoredKeys;
-pub use self::data::membership::{ConfiguredRole, MemberRecord, Membership};
+pub use self::data::membership::{ConfiguredRole, MachineVersion, MemberRecord, Membership};
 pub use self::data::memory::{MemoryShares, MemoryUsage, OversizedEntry, GROUP_BYTES_MIN};
 pub(crate) use self::data::meta::{restored_snapshot_id, Meta};
 pub use self::data::options::ReplicaOptions;
@@ -139,6 +140,7 @@ pub use self::data::snapshot::{
 pub use self::health::{ConditionKey, HealthCondition, StatusIndexes, StatusSummary};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::SnapshotTrust;
+pub(crate) use self::machine::Replay;
 pub use self::members::recovery::{
     begin_with, continue_from, fence, may_keep_skipped, memberships, FormerMember, HeldGroup,
     Succession, RECOVERY_TERMS,

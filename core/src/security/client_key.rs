@@ -12,7 +12,8 @@ use rustls::sign::CertifiedKey;
 use serde::{Deserialize, Serialize};
 use webpki::{EndEntityCert, KeyUsage};
 
-use super::cluster_key::{from_hex, to_hex, ClusterKey};
+use super::cluster_key::ClusterKey;
+use super::key_format::{from_hex, to_hex};
 use super::names::{is_client_name, NamePattern};
 use super::verifier::Verifier;
 use super::{certificate, certificates, certified, crypto, invalid, pem, trust_anchors};

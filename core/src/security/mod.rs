@@ -21,9 +21,11 @@ use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ServerConfig};
 use webpki::{EndEntityCert, KeyUsage};
 
+mod backup_key;
 mod certificate;
 mod client_key;
 mod cluster_key;
+mod key_format;
 mod names;
 mod session;
 mod stream;
@@ -32,6 +34,7 @@ mod verifier;
 #[cfg(test)]
 mod tests;
 
+pub use backup_key::{generate_backup_key, BackupKey};
 pub use client_key::{generate_client_key, ClientKey};
 pub use cluster_key::generate_cluster_key;
 pub(crate) use cluster_key::join_cluster_keys;

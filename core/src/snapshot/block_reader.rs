@@ -128,7 +128,7 @@ impl BlockReader {
     /// **Errors**: as `next_block`.
     pub(crate) fn read_keys(&mut self) -> Result<Option<Box<StoredKeys>>> {
         let manifest = self.manifest().clone();
-        self.next_block = self.offsets.partition_point(|start| *start < manifest.state_bytes());
+        self.next_block = self.offsets.partition_point(|start| *start < manifest.keys_offset());
         let mut keys = Vec::new();
         while let Some(block) = self.next_block()? {
             keys.extend_from_slice(block);
@@ -141,6 +141,18 @@ impl BlockReader {
             return Err(Error::rejected(Code::Corrupted, message));
         }
         StoredKeys::decode(&keys, point.index, &point.membership)
+    }
+
+    /// Makes `read` continue with the block that begins at this offset of the stream.
+    pub(super) fn seek_to_offset(&mut self, offset: u64) {
+        self.next_block = self.offsets.partition_point(|start| *start < offset);
+        self.offset = offset;
+        self.position = self.block.len();
+    }
+
+    /// The position of `read` in the stream.
+    pub(super) fn offset(&self) -> u64 {
+        self.offset
     }
 
     /// The error from reading a block, if any. Code that reads through `Read` may swallow it.

@@ -25,6 +25,7 @@ pub struct SnapshotBuilder {
     keeps_blocks: bool,
     blocks: Vec<Block>,
     stream_bytes: u64,
+    entries_bytes: u64,
     /// Present if the large files of the stream are stored as files.
     files: Option<FileSetWriter>,
     /// For each block that `files` has taken, whether it is placed, and so is no object.
@@ -56,6 +57,7 @@ impl SnapshotBuilder {
             keeps_blocks: is_received && !is_on(Bug::DeleteWhatHasArrived),
             blocks: Vec::new(),
             stream_bytes: 0,
+            entries_bytes: 0,
             files: None,
             is_placed: Vec::new(),
             needed_bytes: 0,
@@ -83,6 +85,23 @@ impl SnapshotBuilder {
     /// For a snapshot that has no membership to tell the level of its group.
     pub(crate) fn set_feature_level(&mut self, feature_level: u32) {
         self.compresses = self.store.compresses_at(feature_level);
+    }
+
+    /// Adds the next part of the entries, after the state machine's part.
+    pub(crate) fn add_entries(&mut self, encoded: &[u8]) -> Result<()> {
+        self.entries_bytes += encoded.len() as u64;
+        self.add_blocks(encoded)
+    }
+
+    /// Ends the stream with these idempotency keys.
+    pub(crate) fn add_keys(&mut self, keys: &[u8]) -> Result<()> {
+        self.point.keys_bytes = keys.len() as u64;
+        self.add_blocks(keys)
+    }
+
+    fn add_blocks(&mut self, bytes: &[u8]) -> Result<()> {
+        let block_bytes = self.store.block_sizes().bytes_max as usize;
+        bytes.chunks(block_bytes).try_for_each(|block| self.take(block))
     }
 
     /// Checks that a received snapshot fits, before its blocks arrive.
@@ -229,6 +248,7 @@ impl SnapshotBuilder {
             stream_bytes: self.stream_bytes,
             blocks: Arc::new(std::mem::take(&mut self.blocks)),
             files: files.map(Arc::new),
+            entries_bytes: self.entries_bytes,
         });
         let stored = self.store.put_manifest(&manifest);
         if let Err(error) = stored.and_then(|()| self.sync()) {

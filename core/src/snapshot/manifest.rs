@@ -14,7 +14,8 @@ use crate::types::ids::{GroupId, Index, Term, Uuid, FEATURE_LEVEL_FILES, NUMBER_
 use crate::types::storage::OBJECT_BYTES_MAX;
 
 /// The newest format version. A manifest gets the oldest version that can describe it.
-pub const FORMAT_VERSION: u32 = 3;
+pub const FORMAT_VERSION: u32 = 4;
+const FORMAT_VERSION_WITHOUT_ENTRIES: u32 = 3;
 const FORMAT_VERSION_WITHOUT_FILES: u32 = 2;
 const FORMAT_VERSION_WITHOUT_KEYS: u32 = 1;
 /// The maximum number of blocks in a snapshot: enough for more than 1.5 TiB of state.
@@ -80,6 +81,9 @@ pub struct Manifest {
     /// Which bytes of the stream are stored as files. The state machine may have changed those, so
     /// such a snapshot serves only its own restore, and its idempotency keys.
     pub files: Option<Arc<FileSet>>,
+    /// The length of the entries that lead from the state machine's part to `point`: see
+    /// `replay.rs`. They have blocks of their own, before those of the keys.
+    pub entries_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -104,6 +108,8 @@ struct ManifestFields {
     file_set: Bytes,
     #[prost(bytes = "bytes", tag = "10")]
     files: Bytes,
+    #[prost(uint64, tag = "11")]
+    entries_bytes: u64,
 }
 
 impl SnapshotPoint {
@@ -148,6 +154,11 @@ impl SnapshotPoint {
 impl Manifest {
     /// The length of what the state machine has written.
     pub fn state_bytes(&self) -> u64 {
+        self.keys_offset().saturating_sub(self.entries_bytes)
+    }
+
+    /// Where the idempotency keys begin in the stream.
+    pub fn keys_offset(&self) -> u64 {
         self.stream_bytes.saturating_sub(self.point.keys_bytes)
     }
 
@@ -187,9 +198,11 @@ impl Manifest {
             keys_bytes: self.point.keys_bytes,
             file_set: self.files.iter().flat_map(|set| set.id.0).collect(),
             files: numbers.flat_map(u64::to_le_bytes).collect(),
+            entries_bytes: self.entries_bytes,
         };
         let version = match self.files {
-            Some(_) => FORMAT_VERSION,
+            _ if self.entries_bytes > 0 => FORMAT_VERSION,
+            Some(_) => FORMAT_VERSION_WITHOUT_ENTRIES,
             None if self.point.keys_bytes > 0 => FORMAT_VERSION_WITHOUT_FILES,
             None => FORMAT_VERSION_WITHOUT_KEYS,
         };
@@ -250,7 +263,9 @@ impl ManifestFields {
         let stream_bytes = blocks.iter().map(|block| u64::from(block.bytes)).sum::<u64>();
         let is_possible = point.check().is_ok() && stream_bytes == self.stream_bytes;
         let files = if self.files.is_empty() { None } else { Some(Arc::new(self.file_set()?)) };
-        is_possible.then(|| Manifest { point, stream_bytes, blocks: Arc::new(blocks), files })
+        let blocks = Arc::new(blocks);
+        let entries_bytes = self.entries_bytes;
+        is_possible.then_some(Manifest { point, stream_bytes, blocks, files, entries_bytes })
     }
 
     /// `None` unless the files are parts of the stream, in its order.
@@ -312,6 +327,7 @@ mod tests {
             stream_bytes: 7,
             blocks: Arc::new(blocks),
             files: None,
+            entries_bytes: 0,
         }
     }
 

@@ -26,6 +26,7 @@ mod invariants;
 pub mod manifest;
 mod opening;
 mod registry;
+pub(crate) mod replay;
 mod room;
 mod running_calls;
 pub mod store;
@@ -34,6 +35,7 @@ pub mod writer;
 pub use audit::Audit;
 pub use block::{Block, BlockSizes};
 pub use block_reader::BlockReader;
+pub(crate) use builder::SnapshotBuilder;
 pub use directory_storage::DirectoryStorage;
 pub(crate) use exchange::broken;
 pub use exchange::{

@@ -178,6 +178,18 @@ table! {
         #[advice = "Free space on that member."]
         #[runbook = "disk-is-full"]
         #[severity(Warning)] SnapshotRefused = 210,
+        /// The state has changed, but this member's `backup_to` has no recent backup of it.
+        #[advice = "The leader makes the backups. Check that it has `backup_to`, and that this is \
+            the same archive on all members, and not a local folder on each. A first backup of a \
+            large state may also take this long."]
+        #[runbook = "backups-fail"]
+        #[severity(Warning)] BackupOverdue = 211,
+        /// A backup has entries that a recovery of the group has lost.
+        #[advice = "To get them back, [restore](operations/backups.md#restore) the backup that the \
+            detail names; that loses what was written since the recovery. To do without them, run \
+            `raftctl backups acknowledge`."]
+        #[runbook = "majority-is-lost"]
+        #[severity(Warning)] BackupAhead = 212,
 
         // 3xx: a replica's place in its group.
         /// The replica is out of service.

@@ -1,9 +1,10 @@
 //! Keeps keys out of messages. A key that is given in the wrong argument may be quoted like any
 //! other value, so every error and every log record passes through here.
 
-/// How a cluster key begins, and a client key. Hexadecimal digits follow.
+/// How a cluster key begins, a client key, and a backup key. Hexadecimal digits follow.
 pub const CLUSTER_KEY_PREFIX: &str = "libraft-key-1-";
 pub const CLIENT_KEY_PREFIX: &str = "libraft-client-1-";
+pub const BACKUP_KEY_PREFIX: &str = "libraft-backup-1-";
 const PEM_PREFIX: &str = "PRIVATE KEY-----";
 const PEM_END: &str = "-----END ";
 const REDACTED: &str = "[redacted]";
@@ -11,7 +12,7 @@ const REDACTED: &str = "[redacted]";
 /// Replaces what follows the prefix of each key in `text`, even of one that is mistyped or cut off.
 pub fn redacted(text: impl Into<String>) -> String {
     let mut text = text.into();
-    for prefix in [CLUSTER_KEY_PREFIX, CLIENT_KEY_PREFIX, PEM_PREFIX] {
+    for prefix in [CLUSTER_KEY_PREFIX, CLIENT_KEY_PREFIX, BACKUP_KEY_PREFIX, PEM_PREFIX] {
         if text.contains(prefix) {
             text = redacted_after(prefix, &text);
         }

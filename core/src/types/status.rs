@@ -153,15 +153,13 @@ pub struct GroupStatus {
     /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader
     /// has any.
     pub pending_change: String,
-    /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
-    /// on other members it is 0.
+    /// The index of the newest backup that this member has seen in its `backup_to`; 0 if there is
+    /// none.
     pub backup_index: Index,
-    /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
-    /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-    /// since the member became the leader. Only the leader knows it; on other members it is 0.
+    /// For how long that backup has lacked a change of the state, in milliseconds. It is 0 while
+    /// the group is idle. A member that does not lead reports this as of its last look.
     pub backup_age_ms: u64,
-    /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows
-    /// it.
+    /// Why the last scheduled backup or look at `backup_to` failed, if it did. It is retried.
     pub backup_failure: Option<Error>,
     /// Whether this formation began with a restore, a recovery, or `raftctl start-empty` outside a
     /// catalog. An earlier formation may then have acknowledged entries that this one lacks. False

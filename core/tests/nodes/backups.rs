@@ -60,12 +60,12 @@ fn a_follower_is_backed_up_while_the_group_writes_and_again_only_what_is_new() {
         let writer = std::thread::spawn(move || propose_many(&writing, "meanwhile", 200));
         let first = back_up(follower, &archive).unwrap();
         writer.join().unwrap();
-        assert!(first.bytes > 20 << 20 && first.written_bytes == first.bytes, "{first:?}");
+        assert!(first.bytes > 20 << 20 && first.written_bytes < first.bytes, "{first:?}");
 
         propose(follower, "one more").unwrap();
         let second = back_up(follower, &archive).unwrap();
         assert!(second.index > first.index);
-        assert!(second.written_bytes < second.bytes / 2, "{second:?}");
+        assert!(second.written_bytes < 10_000, "{second:?}");
         let unchanged = back_up(follower, &archive).unwrap();
         assert_eq!(unchanged, Backup { written_bytes: 0, ..second.clone() });
 
@@ -89,16 +89,16 @@ fn an_on_disk_machine_is_streamed_into_the_archive_without_a_copy_on_its_node() 
     }
     let archive = open_archive(&folder.node(9));
     let first = back_up(&group, &archive).unwrap();
-    assert!(first.written_bytes > 20 << 20, "{first:?}");
+    assert!(first.bytes > 20 << 20, "{first:?}");
     assert_eq!(node.status().unwrap().snapshot_bytes, 0, "no copy on the node");
 
     propose(&group, "one more").unwrap();
     let second = back_up(&group, &archive).unwrap();
-    assert!(second.written_bytes < 17 << 20 && second.bytes > first.bytes, "{second:?}");
+    assert!(second.written_bytes < 100 && second.index > first.index, "{second:?}");
     assert_eq!(verified(&archive).unwrap(), second);
 
     assert_eq!(back_up(&group, &archive).unwrap().index, second.index);
-    assert_eq!(seen.lock().unwrap().streams, 2, "an unchanged state is not read");
+    assert_eq!(seen.lock().unwrap().streams, 1, "the state is read only once");
 }
 
 #[test]
@@ -494,6 +494,7 @@ fn after_all_disks_were_rolled_back_the_new_history_is_backed_up_and_restored() 
     let new = back_up(&back.group, &archive).unwrap();
     assert!(new.index >= lost.index && new.written_bytes > 0, "{new:?} follows {lost:?}");
     assert_eq!(verified(&archive).unwrap(), new);
+    assert_eq!(newest_texts(&archive), back.probe.texts());
 }
 
 #[test]

@@ -24,6 +24,7 @@ mod file_systems;
 mod groups;
 mod hand_offs;
 mod histories;
+mod increments;
 mod keys;
 mod large_entries;
 mod leader_events;

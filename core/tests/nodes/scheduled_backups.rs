@@ -9,15 +9,22 @@ use crate::support::{
     node_options, propose, recorder, reopen, status, transfer, Behaviour, Folder, Member, Messages,
     TIMEOUT,
 };
+use libraft::backup::Archive;
 use libraft::machine::MachineKind;
-use libraft::{backup, Change, Code, DirectoryStorage, Error, Group, GroupOptions, Node, Storage};
+use libraft::{
+    backup, Change, Code, DirectoryStorage, Error, Group, GroupOptions, GroupStatus, Node, Storage,
+};
 
 /// Each poll of the schedule finds a backup due.
-const OFTEN_MS: u64 = 50;
+pub const OFTEN_MS: u64 = 50;
 /// Only the first backup is due within a test.
-const RARELY_MS: u64 = 86_400_000;
+pub const RARELY_MS: u64 = 86_400_000;
 
-fn scheduled(archive: &Arc<dyn Storage>, interval_ms: u64, options: GroupOptions) -> GroupOptions {
+pub fn scheduled(
+    archive: &Arc<dyn Storage>,
+    interval_ms: u64,
+    options: GroupOptions,
+) -> GroupOptions {
     let backup_to = Some(archive.clone());
     GroupOptions { backup_to, backup_interval_ms: interval_ms, retained_backups: 2, ..options }
 }
@@ -36,9 +43,22 @@ fn start_beside(node: &Node, group_id: u64, archive: &Arc<dyn Storage>) -> Group
 }
 
 /// Changes the state, and waits for its backup. Returns the index of that.
-fn backed_up(group: &Group, text: &str) -> u64 {
+pub fn backed_up(group: &Group, text: &str) -> u64 {
     let index = propose(group, text).unwrap().index;
     eventually("a backup", || Some(status(group).backup_index).filter(|it| *it >= index))
+}
+
+/// An entry that outweighs the state of all those with lower numbers, and so ends its chain.
+pub fn outweighing(number: usize) -> String {
+    number.to_string().repeat(70_000 << number)
+}
+
+/// Changes the state so that a new chain begins, and waits for that. Returns the entry's index.
+fn begin_chain(group: &Group, archive: &Arc<dyn Storage>, number: usize) -> u64 {
+    let index = backed_up(group, &outweighing(number));
+    let last = || Archive::new(&**archive).spans(None).ok()?.pop()?.ok();
+    eventually("a new chain", || last().filter(|span| span.first.index >= index));
+    index
 }
 
 fn indexes(archive: &Arc<dyn Storage>) -> Vec<u64> {
@@ -49,12 +69,11 @@ fn blocks(archive: &Arc<dyn Storage>) -> Vec<String> {
     archive.list("backups/").unwrap().into_iter().filter(|name| is_block(name)).collect()
 }
 
-/// Waits until only the chains of the last two backups of each formation are left. Each
-/// state here is one block, and larger than the last, so a chain has at most two backups.
-fn await_retention(archive: &Arc<dyn Storage>, formations: usize) {
+/// Waits until only this many chains are left, and no block of another. Each state is one block.
+fn await_retention(archive: &Arc<dyn Storage>, chains: usize) {
     let is_done = || {
-        let count = indexes(archive).len();
-        (2 * formations..=3 * formations).contains(&count) && blocks(archive).len() <= count
+        let spans = Archive::new(&**archive).spans(None).unwrap();
+        spans.len() == chains && blocks(archive).len() == chains
     };
     eventually("the retention", || is_done().then_some(()));
 }
@@ -107,19 +126,22 @@ fn the_newest_backups_are_retained_and_those_of_a_former_formation_stay_listed()
         let archive = open_archive(&old.node(9));
         let options = |options| scheduled(&archive, OFTEN_MS, options);
         let member = cluster_with(&old, 1, behaviour, options).remove(0);
-        let made = ["a", "b", "c", "d", "e"].map(|text| backed_up(&member.group, text));
-        await_retention(&archive, 1);
+        backed_up(&member.group, "a");
+        let made = [0, 1, 2].map(|number| begin_chain(&member.group, &archive, number));
+        await_retention(&archive, 2);
         let former = indexes(&archive);
-        assert!(former.ends_with(&made[3..]), "{former:?}");
+        assert_eq!(former, [made[1], made[2], made[2]]);
+        let texts = member.probe.texts();
         member.node.close().wait().unwrap();
 
         let restore_from = Some(archive.clone());
         let restoring = |it| GroupOptions { restore_from: restore_from.clone(), ..options(it) };
         let member = cluster_with(&new, 1, behaviour, restoring).remove(0);
-        assert_eq!(member.probe.texts(), ["a", "b", "c", "d", "e"]);
-        let later = ["f", "g", "h", "i", "j"].map(|text| backed_up(&member.group, text));
-        await_retention(&archive, 2);
-        assert!(indexes(&archive).starts_with(&former) && indexes(&archive).ends_with(&later[3..]));
+        assert!(member.probe.texts() == texts);
+        backed_up(&member.group, "b");
+        let later = [3, 4].map(|number| begin_chain(&member.group, &archive, number));
+        await_retention(&archive, 4);
+        assert_eq!(indexes(&archive), [&former[..], &[later[0], later[1], later[1]]].concat());
         assert_intact(&archive);
         // No empty folder stays: there are those of two formations, with two chains each at most.
         let folders = |path| std::fs::read_dir(path).unwrap().map(|it| it.unwrap().path());
@@ -129,7 +151,7 @@ fn the_newest_backups_are_retained_and_those_of_a_former_formation_stay_listed()
 }
 
 #[test]
-fn a_new_leader_of_an_idle_group_writes_no_duplicate_and_only_it_reports_the_age() {
+fn a_new_leader_of_an_idle_group_writes_no_duplicate_and_all_members_see_the_backup() {
     let folder = Folder::new();
     let (archive, attempts) = counting(&open_archive(&folder.node(9)), "list");
     let options = |it| GroupOptions { retained_backups: 0, ..scheduled(&archive, OFTEN_MS, it) };
@@ -139,22 +161,17 @@ fn a_new_leader_of_an_idle_group_writes_no_duplicate_and_only_it_reports_the_age
     let index = backed_up(&members[old].group, "a");
     let manifests = archive.list("backups/").unwrap();
     transfer(&members[old].group, new as u64 + 1).unwrap();
-    let Member { node, group, .. } = &members[new];
-    eventually("the new leader knows it", || (status(group).backup_index == index).then_some(()));
-    let since = std::time::Instant::now();
-    await_more(&attempts, 12);
-    let is_renewed = || {
-        let idle_ms = since.elapsed().as_millis();
-        u128::from(status(group).backup_age_ms) + 200 < idle_ms
-    };
-    eventually("the age starts again", || is_renewed().then_some(()));
+    let group = &members[new].group;
+    await_more(&attempts, 4);
+    for Member { node, group, .. } in &members {
+        let is_current = |it: &GroupStatus| (it.backup_index, it.backup_age_ms) == (index, 0);
+        eventually("it sees the backup", || Some(status(group)).filter(is_current));
+        let metrics = node.metrics().unwrap();
+        assert!(metrics.contains("backup_age_seconds{cluster=\"tests\",group=\"1\"}"));
+    }
     assert_eq!(archive.list("backups/").unwrap(), manifests);
-
-    change(group, vec![Change::remove(old as u64 + 1)]).unwrap();
-    let reports = |node: &Node| {
-        node.metrics().unwrap().contains("backup_age_seconds{cluster=\"tests\",group=\"1\"}")
-    };
-    assert!(reports(node) && !reports(&members[old].node));
+    backed_up(group, "b");
+    assert_eq!(Archive::new(&*archive).spans(None).unwrap().len(), 1, "the chain goes on");
 }
 
 #[test]
@@ -177,12 +194,11 @@ fn no_backup_is_removed_for_ones_that_rot_and_an_intact_chain_replaces_them() {
     let made = ["a", "b"].map(|text| backed_up(&group, text));
     *good.lock().unwrap() = blocks(&files);
     rots.store(true, SeqCst);
-    let index = propose(&group, "c").unwrap().index;
+    let index = propose(&group, &outweighing(0)).unwrap().index;
     unhealthy(&node, "is damaged");
     assert_eq!(await_problem(&node, libraft::ProblemKind::BackupsFail).group_id, Some(1));
     assert!(node.ready().unwrap() && status(&group).ready && !status(&group).healthy);
     assert!(made.iter().all(|it| indexes(&files).contains(it)));
-    assert_eq!(status(&group).backup_index, made[1]);
     assert!(node
         .metrics()
         .unwrap()
@@ -237,10 +253,11 @@ fn a_removal_that_fails_is_repeated() {
             Ok(())
         });
         let member = alone(&folder, &archive);
-        for text in ["a", "b", "c", "d", "e"] {
-            backed_up(&member.group, text);
+        backed_up(&member.group, "a");
+        for number in 0..3 {
+            begin_chain(&member.group, &files, number);
         }
-        await_retention(&files, 1);
+        await_retention(&files, 2);
     }
 }
 
@@ -249,7 +266,8 @@ fn a_full_archive_loses_what_is_not_retained_although_its_backups_fail() {
     let folder = Folder::new();
     let files = open_archive(&folder.node(9));
     let member = cluster_with(&folder, 1, |_| Behaviour::default(), |it| it).remove(0);
-    for text in ["a", "b", "c", "d"] {
+    // Three chains: the last has the two backups that are retained.
+    for text in ["a", &outweighing(0), "b", &outweighing(1), "c", "d"] {
         propose(&member.group, text).and_then(|_| back_up(&member.group, &files)).unwrap();
     }
     propose(&member.group, "e").and_then(|_| member.node.close().wait()).unwrap();

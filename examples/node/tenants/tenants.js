@@ -18,6 +18,7 @@
  *
  *     create TENANT
  *     pay TENANT PAYMENT CENTS    books a payment once, however often its name is repeated
+ *     drop TENANT                 drops the table of payments, and answers with the entry's index
  *     sum TENANT                  the cents of all payments. Linearizable.
  */
 
@@ -72,7 +73,11 @@ class Ledger {
   apply(entries) {
     const insert = this.#database.prepare('INSERT OR IGNORE INTO payments VALUES (?, ?)');
     this.#database.transaction(() => {
-      for (const { data } of entries) insert.run(JSON.parse(data));
+      for (const { data } of entries) {
+        const payment = JSON.parse(data);
+        if (payment) insert.run(payment);
+        else this.#database.exec(`DROP TABLE payments; ${SCHEMA}`);
+      }
       this.#database.prepare('UPDATE applied SET entry = ?').run(entries.at(-1).index);
     })();
   }
@@ -186,7 +191,7 @@ async function main() {
       initialMembers: options.members,
       // These hold for every tenant.
       backupTo: new libraft.DirectoryStorage(options.archive),
-      retainedBackups: 24,
+      backupRetentionMs: 7 * 24 * 3600 * 1000,
     },
     ledgers,
   );
@@ -205,6 +210,9 @@ async function main() {
       // Checked here, because an entry that `apply` cannot handle would stop every replica.
       if (!/^\d{1,12}$/.test(cents)) throw new Error('usage: pay TENANT PAYMENT CENTS');
       await groupOf(tenant).propose(JSON.stringify([payment, Number(cents)]));
+    },
+    async drop(tenant) {
+      return String((await groupOf(tenant).propose('null')).index);
     },
     async sum(tenant) {
       await groupOf(tenant).readIndex();

@@ -43,9 +43,9 @@ use crate::boundary::{self, Input, Out};
 ///   the node serves none. Each client takes a file descriptor, and may connect to every node.
 ///   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
 ///   65,536.
-/// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, and its
-///   backups, with Zstandard. Every node reads both forms, so you may change this at any start,
-///   node by node. What is already stored stays as it is. By default 0.
+/// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, with
+///   Zstandard. Every node reads both forms, so you may change this at any start, node by node.
+///   What is already stored stays as it is. Backups are compressed without it. By default 0.
 pub type libraft_node_tuning = *const c_char;
 
 /// The options of a group that are set by name: see TUNING.
@@ -105,15 +105,18 @@ pub type libraft_node_tuning = *const c_char;
 /// - `standby_after_ms`: If the leader has not heard from a voter for this long, a learner that has
 ///   caught up replaces it. The voter is demoted to a learner, and serves as a standby when it
 ///   returns. 0 means never. By default 0.
-/// - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
-///   the state does not change. By default 60 min; from 1 ms to 365 days.
-/// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Older ones
-///   are removed once a newer backup has been verified, unless `retained_backup_days` keeps them or
-///   a backup that stays builds on them. Backups from before a restore, a recovery or a deletion of
-///   the group are never removed. If both options are 0, all backups stay. By default 0; from 0 to
-///   100,000.
+/// - `backup_interval_ms`: How often the entries that were applied since the last backup are added
+///   to `backup_to`. If all disks are lost, so are the writes of about this long. By default 1 min;
+///   from 1 ms to 365 days.
+/// - `retained_backups`: At least this many of the newest backups stay in `backup_to`, full ones
+///   and increments alike. A chain is removed when a later one has been verified, and neither this
+///   option nor `retained_backup_days` nor `backup_retention_ms` keeps any of its backups. If all
+///   three are 0, all chains stay. So do those from before a restore, a recovery or a deletion. By
+///   default 0; from 0 to 100,000.
 /// - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 ///   of the most recent days that have one. By default 0; from 0 to 100,000.
+/// - `backup_retention_ms`: The group stays restorable to any point within this time before its
+///   newest backup. By default 0.
 pub type libraft_group_tuning = *const c_char;
 
 /// The version of this header: 1000000 * major + 1000 * minor + patch.
@@ -489,6 +492,12 @@ pub const LIBRAFT_PROBLEM_BACKUPS_FAIL: i32 = 209;
 
 /// A member has no room for the snapshot that it needs from this node.
 pub const LIBRAFT_PROBLEM_SNAPSHOT_REFUSED: i32 = 210;
+
+/// The state has changed, but this member's `backup_to` has no recent backup of it.
+pub const LIBRAFT_PROBLEM_BACKUP_OVERDUE: i32 = 211;
+
+/// A backup has entries that a recovery of the group has lost.
+pub const LIBRAFT_PROBLEM_BACKUP_AHEAD: i32 = 212;
 
 /// The replica is out of service.
 pub const LIBRAFT_PROBLEM_GROUP_FAILED: i32 = 301;
@@ -873,15 +882,14 @@ pub struct libraft_group_status {
     /// A problem that keeps this replica from working normally, if there is one. The replica keeps
     /// running, and the warning clears when the problem is resolved. May be NULL.
     pub warning: *const libraft_error,
-    /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
-    /// on other members it is 0.
+    /// The index of the newest backup that this member has seen in its `backup_to`; 0 if there is
+    /// none.
     pub backup_index: u64,
-    /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
-    /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-    /// since the member became the leader. Only the leader knows it; on other members it is 0.
+    /// For how long that backup has lacked a change of the state, in milliseconds. It is 0 while
+    /// the group is idle. A member that does not lead reports this as of its last look.
     pub backup_age_ms: u64,
-    /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
-    /// May be NULL.
+    /// Why the last scheduled backup or look at `backup_to` failed, if it did. It is retried. May
+    /// be NULL.
     pub backup_failure: *const libraft_error,
     /// The term in which this member leads, once its state machine has applied the entries of all
     /// earlier terms. Otherwise 0. Events announce its start and its stop.
@@ -1080,7 +1088,8 @@ unsafe impl Record for libraft::GroupEvent {
     }
 }
 
-/// A backup of a group.
+/// A backup of a group. If it is encrypted and was listed without its key, only the fields that
+/// its name reveals are set.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_backup {
@@ -1091,12 +1100,13 @@ pub struct libraft_backup {
     pub index: u64,
     /// The term of that entry.
     pub term: u64,
-    /// The length of the state in bytes.
+    /// The length of the state in bytes, as of the full backup of its chain.
     pub bytes: u64,
-    /// Bytes of the state that were written because its chain did not have them yet. 0 if nothing
-    /// was applied since an earlier backup; `backup` then returns that backup.
+    /// The bytes of the state or the entries that were written for it, after compression. 0 if
+    /// nothing was applied since an earlier backup; `backup` then returns that backup.
     pub written_bytes: u64,
-    /// Identifies the backup in its archive.
+    /// Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the
+    /// state after that entry. The folder is a group's id, or any longer part of a name.
     pub name: *const c_char,
     /// The folder of its chain: a full backup and its increments, which are removed together.
     pub chain: *const c_char,
@@ -1180,6 +1190,11 @@ pub struct libraft_find_options {
     /// Also reads the whole backup, and verifies the hash of each block.
     pub verify: i32,
     pub reserved0: i32,
+    /// Finds the state after this entry instead, in the newest formation that has it, even of a
+    /// deleted group. Fails with LIBRAFT_ERR_NOT_FOUND if there is none. 0 means no such entry.
+    pub index: u64,
+    /// The group's option of this name.
+    pub backup_key: *const c_char,
 }
 
 impl Input for libraft_find_options {
@@ -1187,11 +1202,20 @@ impl Input for libraft_find_options {
 
     unsafe fn read(&self) -> libraft::Result<Self::Read> {
         let mut read = Self::Read::default();
-        if self.before_seconds != 0 {
-            read.before_seconds = self.before_seconds;
-        }
-        if self.verify != 0 {
-            read.verify = boundary::flag(self.verify, "verify")?;
+        // SAFETY: the caller guarantees it.
+        unsafe {
+            if self.before_seconds != 0 {
+                read.before_seconds = self.before_seconds;
+            }
+            if self.verify != 0 {
+                read.verify = boundary::flag(self.verify, "verify")?;
+            }
+            if self.index != 0 {
+                read.index = self.index;
+            }
+            if !self.backup_key.is_null() {
+                read.backup_key = boundary::text(self.backup_key, "backup_key")?;
+            }
         }
         boundary::reserved(self.reserved0)?;
         Ok(read)

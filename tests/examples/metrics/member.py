@@ -39,8 +39,7 @@ with libraft.Node.open(
         Count(),
         initial_members=members,
         backup_to=libraft.DirectoryStorage(archive_path),
-        backup_interval_ms=3_600_000,  # the default
-        retained_backups=24,
+        backup_retention_ms=86_400_000,
         retained_backup_days=30,
     )
     store = node.start_store(2, initial_members=members)

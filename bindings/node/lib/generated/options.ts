@@ -154,9 +154,9 @@ export interface NodeOptions {
    */
   clientsMax?: number | undefined;
   /**
-   * Compresses the snapshots that this node stores or sends, and its backups, with Zstandard. Every
-   * node reads both forms, so you may change this at any start, node by node. What is already
-   * stored stays as it is. By default false.
+   * Compresses the snapshots that this node stores or sends, with Zstandard. Every node reads both
+   * forms, so you may change this at any start, node by node. What is already stored stays as it
+   * is. Backups are compressed without it. By default false.
    */
   snapshotCompression?: boolean | undefined;
 }
@@ -347,24 +347,26 @@ export interface GroupOptions {
    */
   machineVersion?: number | undefined;
   /**
-   * The leader backs up the group to this archive every `backupIntervalMs`, and verifies each
-   * backup. Give all members the same archive, and the same options for it. Several groups of a
-   * cluster may share an archive. It is a path, s3://bucket/prefix, or a storage of your own.
+   * The leader backs up the group to this archive every `backupIntervalMs`, and every member
+   * reports whether the backups arrive there. Give all members the same archive, and the same
+   * options for it. Several groups of a cluster may share an archive. It is a path,
+   * s3://bucket/prefix, or a storage of your own.
    *
    * A new group does not form while the archive has backups of it, or cannot be read. It waits for
    * `raftctl restore` or `raftctl start-empty`.
    */
   backupTo?: Storage | string | undefined;
   /**
-   * How often the group is backed up to `backupTo`. Nothing is added while the state does not
-   * change. By default 60 min; from 1 ms to 365 days.
+   * How often the entries that were applied since the last backup are added to `backupTo`. If all
+   * disks are lost, so are the writes of about this long. By default 1 min; from 1 ms to 365 days.
    */
   backupIntervalMs?: number | undefined;
   /**
-   * At least this many of the newest backups stay in `backupTo`. Older ones are removed once a
-   * newer backup has been verified, unless `retainedBackupDays` keeps them or a backup that stays
-   * builds on them. Backups from before a restore, a recovery or a deletion of the group are never
-   * removed. If both options are 0, all backups stay. By default 0; from 0 to 100,000.
+   * At least this many of the newest backups stay in `backupTo`, full ones and increments alike. A
+   * chain is removed when a later one has been verified, and neither this option nor
+   * `retainedBackupDays` nor `backupRetentionMs` keeps any of its backups. If all three are 0, all
+   * chains stay. So do those from before a restore, a recovery or a deletion. By default 0; from 0
+   * to 100,000.
    */
   retainedBackups?: number | undefined;
   /**
@@ -372,6 +374,17 @@ export interface GroupOptions {
    * that have one. By default 0; from 0 to 100,000.
    */
   retainedBackupDays?: number | undefined;
+  /**
+   * The group stays restorable to any point within this time before its newest backup. By default
+   * 0.
+   */
+  backupRetentionMs?: number | undefined;
+  /**
+   * Encrypts and authenticates the group's backups. `raftctl backup-key` generates a key. Older
+   * keys may follow it, separated by spaces, and serve only for reading. Without the key, no backup
+   * can be restored.
+   */
+  backupKey?: string | undefined;
 }
 
 /** How a node authenticates itself: with cluster keys, or with a certificate. */
@@ -443,6 +456,13 @@ export interface FindOptions {
   beforeSeconds?: number | undefined;
   /** Also reads the whole backup, and verifies the hash of each block. */
   verify?: boolean | undefined;
+  /**
+   * Finds the state after this entry instead, in the newest formation that has it, even of a
+   * deleted group. Fails with `NOT_FOUND` if there is none. 0 means no such entry.
+   */
+  index?: number | undefined;
+  /** The group's option of this name. */
+  backupKey?: string | undefined;
 }
 
 /** The options of a read. */

@@ -120,7 +120,10 @@ export interface QueryAnswer {
   result: Buffer;
 }
 
-/** A backup of a group. */
+/**
+ * A backup of a group. If it is encrypted and was listed without its key, only the fields that its
+ * name reveals are set.
+ */
 export interface Backup {
   /** The group's id. */
   groupId: bigint;
@@ -130,14 +133,17 @@ export interface Backup {
   term: bigint;
   /** The `data` with which a catalog has created the group. */
   data: Buffer;
-  /** The length of the state in bytes. */
+  /** The length of the state in bytes, as of the full backup of its chain. */
   bytes: number;
   /**
-   * Bytes of the state that were written because its chain did not have them yet. 0 if nothing was
-   * applied since an earlier backup; `backup` then returns that backup.
+   * The bytes of the state or the entries that were written for it, after compression. 0 if nothing
+   * was applied since an earlier backup; `backup` then returns that backup.
    */
   writtenBytes: number;
-  /** Identifies the backup in its archive. */
+  /**
+   * Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the state
+   * after that entry. The folder is a group's id, or any longer part of a name.
+   */
   name: string;
   /** The folder of its chain: a full backup and its increments, which are removed together. */
   chain: string;
@@ -255,17 +261,15 @@ export interface GroupStatus {
    */
   pendingChange: string;
   /**
-   * The index of the newest backup in `backupTo` that was verified. Only the leader knows it; on
-   * other members it is 0.
+   * The index of the newest backup that this member has seen in its `backupTo`; 0 if there is none.
    */
   backupIndex: bigint;
   /**
-   * How long ago a verified backup in `backupTo` was last known to hold the current state, in
-   * milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-   * since the member became the leader. Only the leader knows it; on other members it is 0.
+   * For how long that backup has lacked a change of the state, in milliseconds. It is 0 while the
+   * group is idle. A member that does not lead reports this as of its last look.
    */
   backupAgeMs: number;
-  /** Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it. */
+  /** Why the last scheduled backup or look at `backupTo` failed, if it did. It is retried. */
   backupFailure?: LibraftError;
   /**
    * Whether this formation began with a restore, a recovery, or `raftctl start-empty` outside a
@@ -546,6 +550,9 @@ export interface CatalogGroup {
  * - `'snapshot-not-stored'`: A snapshot from another member was not stored.
  * - `'backups-fail'`: Scheduled backups fail.
  * - `'snapshot-refused'`: A member has no room for the snapshot that it needs from this node.
+ * - `'backup-overdue'`: The state has changed, but this member's `backupTo` has no recent backup of
+ *   it.
+ * - `'backup-ahead'`: A backup has entries that a recovery of the group has lost.
  * - `'group-failed'`: The replica is out of service.
  * - `'removed'`: This replica was removed from the group.
  * - `'group-not-running'`: This node is listed as a member, but the group does not run here.
@@ -615,6 +622,8 @@ export type ProblemKind =
   | 'snapshot-not-stored'
   | 'backups-fail'
   | 'snapshot-refused'
+  | 'backup-overdue'
+  | 'backup-ahead'
   | 'group-failed'
   | 'removed'
   | 'group-not-running'

@@ -148,9 +148,10 @@ class Node(idioms.NodeIdioms):
                 With 0, the node serves none. Each client takes a file descriptor, and may connect
                 to every node. Without `cluster_key` or `certificate`, every client is an admin. By
                 default 0; from 0 to 65,536.
-            snapshot_compression: Compresses the snapshots that this node stores or sends, and its
-                backups, with Zstandard. Every node reads both forms, so you may change this at any
-                start, node by node. What is already stored stays as it is. By default False.
+            snapshot_compression: Compresses the snapshots that this node stores or sends, with
+                Zstandard. Every node reads both forms, so you may change this at any start, node by
+                node. What is already stored stays as it is. Backups are compressed without it. By
+                default False.
         """
         options = {
             "cluster": cluster,
@@ -215,9 +216,11 @@ class Node(idioms.NodeIdioms):
         member_text: str | None = None,
         machine_version: int = 0,
         backup_to: Storage | str | os.PathLike[str] | None = None,
-        backup_interval_ms: int | timedelta = 3600000,
+        backup_interval_ms: int | timedelta = 60000,
         retained_backups: int = 0,
         retained_backup_days: int = 0,
+        backup_retention_ms: int | timedelta = 0,
+        backup_key: str | None = None,
     ) -> Group:
         """Starts a group on this node, or resumes the one in its data directory.
 
@@ -312,20 +315,26 @@ class Node(idioms.NodeIdioms):
                 only when all members are ready. A member that does not support the active version
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
-                verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive. It is a path,
-                s3://bucket/prefix, or a storage of your own. A new group does not form while the
-                archive has backups of it, or cannot be read. It waits for `raftctl restore` or
-                `raftctl start-empty`.
-            backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
-                while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: At least this many of the newest backups stay in `backup_to`. Older
-                ones are removed once a newer backup has been verified, unless
-                `retained_backup_days` keeps them or a backup that stays builds on them. Backups
-                from before a restore, a recovery or a deletion of the group are never removed. If
-                both options are 0, all backups stay. By default 0; from 0 to 100,000.
+                every member reports whether the backups arrive there. Give all members the same
+                archive, and the same options for it. Several groups of a cluster may share an
+                archive. It is a path, s3://bucket/prefix, or a storage of your own. A new group
+                does not form while the archive has backups of it, or cannot be read. It waits for
+                `raftctl restore` or `raftctl start-empty`.
+            backup_interval_ms: How often the entries that were applied since the last backup are
+                added to `backup_to`. If all disks are lost, so are the writes of about this long.
+                By default 1 min; from 1 ms to 365 days.
+            retained_backups: At least this many of the newest backups stay in `backup_to`, full
+                ones and increments alike. A chain is removed when a later one has been verified,
+                and neither this option nor `retained_backup_days` nor `backup_retention_ms` keeps
+                any of its backups. If all three are 0, all chains stay. So do those from before a
+                restore, a recovery or a deletion. By default 0; from 0 to 100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
+            backup_retention_ms: The group stays restorable to any point within this time before its
+                newest backup. By default 0.
+            backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
+                generates a key. Older keys may follow it, separated by spaces, and serve only for
+                reading. Without the key, no backup can be restored.
         """
         options = {
             "group_id": group_id,
@@ -357,6 +366,8 @@ class Node(idioms.NodeIdioms):
             "backup_interval_ms": backup_interval_ms,
             "retained_backups": retained_backups,
             "retained_backup_days": retained_backup_days,
+            "backup_retention_ms": backup_retention_ms,
+            "backup_key": backup_key,
         }
         return self._start_group(machine, options)
 
@@ -390,9 +401,11 @@ class Node(idioms.NodeIdioms):
         member_text: str | None = None,
         machine_version: int = 0,
         backup_to: Storage | str | os.PathLike[str] | None = None,
-        backup_interval_ms: int | timedelta = 3600000,
+        backup_interval_ms: int | timedelta = 60000,
         retained_backups: int = 0,
         retained_backup_days: int = 0,
+        backup_retention_ms: int | timedelta = 0,
+        backup_key: str | None = None,
     ) -> Catalog:
         """Experimental: this may change in any release. Starts the catalog on this node, and
         from then on the groups that it gives this node.
@@ -487,20 +500,26 @@ class Node(idioms.NodeIdioms):
                 only when all members are ready. A member that does not support the active version
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
-                verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive. It is a path,
-                s3://bucket/prefix, or a storage of your own. A new group does not form while the
-                archive has backups of it, or cannot be read. It waits for `raftctl restore` or
-                `raftctl start-empty`.
-            backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
-                while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: At least this many of the newest backups stay in `backup_to`. Older
-                ones are removed once a newer backup has been verified, unless
-                `retained_backup_days` keeps them or a backup that stays builds on them. Backups
-                from before a restore, a recovery or a deletion of the group are never removed. If
-                both options are 0, all backups stay. By default 0; from 0 to 100,000.
+                every member reports whether the backups arrive there. Give all members the same
+                archive, and the same options for it. Several groups of a cluster may share an
+                archive. It is a path, s3://bucket/prefix, or a storage of your own. A new group
+                does not form while the archive has backups of it, or cannot be read. It waits for
+                `raftctl restore` or `raftctl start-empty`.
+            backup_interval_ms: How often the entries that were applied since the last backup are
+                added to `backup_to`. If all disks are lost, so are the writes of about this long.
+                By default 1 min; from 1 ms to 365 days.
+            retained_backups: At least this many of the newest backups stay in `backup_to`, full
+                ones and increments alike. A chain is removed when a later one has been verified,
+                and neither this option nor `retained_backup_days` nor `backup_retention_ms` keeps
+                any of its backups. If all three are 0, all chains stay. So do those from before a
+                restore, a recovery or a deletion. By default 0; from 0 to 100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
+            backup_retention_ms: The group stays restorable to any point within this time before its
+                newest backup. By default 0.
+            backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
+                generates a key. Older keys may follow it, separated by spaces, and serve only for
+                reading. Without the key, no backup can be restored.
         """
         options = {
             "group_id": group_id,
@@ -532,6 +551,8 @@ class Node(idioms.NodeIdioms):
             "backup_interval_ms": backup_interval_ms,
             "retained_backups": retained_backups,
             "retained_backup_days": retained_backup_days,
+            "backup_retention_ms": backup_retention_ms,
+            "backup_key": backup_key,
         }
         return self._start_catalog(factory, options)
 
@@ -564,9 +585,11 @@ class Node(idioms.NodeIdioms):
         member_text: str | None = None,
         machine_version: int = 0,
         backup_to: Storage | str | os.PathLike[str] | None = None,
-        backup_interval_ms: int | timedelta = 3600000,
+        backup_interval_ms: int | timedelta = 60000,
         retained_backups: int = 0,
         retained_backup_days: int = 0,
+        backup_retention_ms: int | timedelta = 0,
+        backup_key: str | None = None,
     ) -> Store:
         """Starts a key-value store as a group of this node, beside any others. Returns at once.
         Other processes of this host can attach to it.
@@ -658,20 +681,26 @@ class Node(idioms.NodeIdioms):
                 only when all members are ready. A member that does not support the active version
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
-                verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive. It is a path,
-                s3://bucket/prefix, or a storage of your own. A new group does not form while the
-                archive has backups of it, or cannot be read. It waits for `raftctl restore` or
-                `raftctl start-empty`.
-            backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
-                while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: At least this many of the newest backups stay in `backup_to`. Older
-                ones are removed once a newer backup has been verified, unless
-                `retained_backup_days` keeps them or a backup that stays builds on them. Backups
-                from before a restore, a recovery or a deletion of the group are never removed. If
-                both options are 0, all backups stay. By default 0; from 0 to 100,000.
+                every member reports whether the backups arrive there. Give all members the same
+                archive, and the same options for it. Several groups of a cluster may share an
+                archive. It is a path, s3://bucket/prefix, or a storage of your own. A new group
+                does not form while the archive has backups of it, or cannot be read. It waits for
+                `raftctl restore` or `raftctl start-empty`.
+            backup_interval_ms: How often the entries that were applied since the last backup are
+                added to `backup_to`. If all disks are lost, so are the writes of about this long.
+                By default 1 min; from 1 ms to 365 days.
+            retained_backups: At least this many of the newest backups stay in `backup_to`, full
+                ones and increments alike. A chain is removed when a later one has been verified,
+                and neither this option nor `retained_backup_days` nor `backup_retention_ms` keeps
+                any of its backups. If all three are 0, all chains stay. So do those from before a
+                restore, a recovery or a deletion. By default 0; from 0 to 100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
+            backup_retention_ms: The group stays restorable to any point within this time before its
+                newest backup. By default 0.
+            backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
+                generates a key. Older keys may follow it, separated by spaces, and serve only for
+                reading. Without the key, no backup can be restored.
         """
         options = {
             "group_id": group_id,
@@ -703,6 +732,8 @@ class Node(idioms.NodeIdioms):
             "backup_interval_ms": backup_interval_ms,
             "retained_backups": retained_backups,
             "retained_backup_days": retained_backup_days,
+            "backup_retention_ms": backup_retention_ms,
+            "backup_key": backup_key,
         }
         return call("Node.start_store", self, options)
 
@@ -2531,6 +2562,8 @@ def find_backup(
     *,
     before_seconds: int = 0,
     verify: bool = False,
+    index: int = 0,
+    backup_key: str | None = None,
     timeout: Duration | None = DEFAULT,
 ) -> records.Backup | None:
     """Finds the newest backup of a group, if there is one. Those of a group that a catalog has
@@ -2541,8 +2574,16 @@ def find_backup(
         before_seconds: Considers only backups that were made no later than this, in seconds since
             the Unix epoch. 0 means no limit.
         verify: Also reads the whole backup, and verifies the hash of each block.
+        index: Finds the state after this entry instead, in the newest formation that has it, even
+            of a deleted group. Fails with Code.NOT_FOUND if there is none. 0 means no such entry.
+        backup_key: The group's option of this name.
     """
-    options = {"before_seconds": before_seconds, "verify": verify}
+    options = {
+        "before_seconds": before_seconds,
+        "verify": verify,
+        "index": index,
+        "backup_key": backup_key,
+    }
     return run("find_backup", timeout, archive, group_id, options)
 
 

@@ -57,6 +57,10 @@ class ProblemKind(str, enum.Enum):
     """Scheduled backups fail."""
     SNAPSHOT_REFUSED = "snapshot_refused"
     """A member has no room for the snapshot that it needs from this node."""
+    BACKUP_OVERDUE = "backup_overdue"
+    """The state has changed, but this member's `backup_to` has no recent backup of it."""
+    BACKUP_AHEAD = "backup_ahead"
+    """A backup has entries that a recovery of the group has lost."""
     GROUP_FAILED = "group_failed"
     """The replica is out of service."""
     REMOVED = "removed"
@@ -607,7 +611,9 @@ class QueryAnswer:
 
 @dataclass(frozen=True)
 class Backup:
-    """A backup of a group."""
+    """A backup of a group. If it is encrypted and was listed without its key, only the fields
+    that its name reveals are set.
+    """
 
     group_id: int
     """The group's id."""
@@ -618,13 +624,15 @@ class Backup:
     data: bytes
     """The `data` with which a catalog has created the group."""
     bytes: int
-    """The length of the state in bytes."""
+    """The length of the state in bytes, as of the full backup of its chain."""
     written_bytes: int
-    """Bytes of the state that were written because its chain did not have them yet. 0 if nothing
-    was applied since an earlier backup; `backup` then returns that backup.
+    """The bytes of the state or the entries that were written for it, after compression. 0 if
+    nothing was applied since an earlier backup; `backup` then returns that backup.
     """
     name: str
-    """Identifies the backup in its archive."""
+    """Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the
+    state after that entry. The folder is a group's id, or any longer part of a name.
+    """
     chain: str
     """The folder of its chain: a full backup and its increments, which are removed together."""
     cluster: str
@@ -733,16 +741,15 @@ class GroupStatus:
     any.
     """
     backup_index: int
-    """The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
-    on other members it is 0.
+    """The index of the newest backup that this member has seen in its `backup_to`; 0 if there is
+    none.
     """
     backup_age_ms: int
-    """How long ago a verified backup in `backup_to` was last known to hold the current state, in
-    milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-    since the member became the leader. Only the leader knows it; on other members it is 0.
+    """For how long that backup has lacked a change of the state, in milliseconds. It is 0 while
+    the group is idle. A member that does not lead reports this as of its last look.
     """
     backup_failure: Error | None
-    """Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it."""
+    """Why the last scheduled backup or look at `backup_to` failed, if it did. It is retried."""
     has_predecessor: bool
     """Whether this formation began with a restore, a recovery, or `raftctl start-empty` outside
     a catalog. An earlier formation may then have acknowledged entries that this one lacks. False

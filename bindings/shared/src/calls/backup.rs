@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use libraft::backup::{self, Archive};
-use libraft::{Backup, Bytes, DirectoryStorage, GroupId, Pending, Result};
+use libraft::{Backup, BackupKey, Bytes, DirectoryStorage, GroupId, Pending, Result};
 
 use crate::thread::on_thread;
 
@@ -16,6 +16,11 @@ pub struct FindOptions {
     pub before_seconds: u64,
     /// Also reads the whole backup, and verifies the hash of each block.
     pub verify: bool,
+    /// Finds the state after this entry instead, in the newest formation that has it, even of a
+    /// deleted group. Fails with [`Code::NotFound`] if there is none. 0 means no such entry.
+    pub index: u64,
+    /// The group's option of this name.
+    pub backup_key: String,
 }
 
 /// What an archive holds.
@@ -34,10 +39,14 @@ pub fn find_backup(
     group_id: GroupId,
     options: FindOptions,
 ) -> Pending<'static, Option<Backup>> {
-    let FindOptions { before_seconds, verify } = options;
+    let FindOptions { before_seconds, verify, index, backup_key } = options;
     let find = move |storage: &dyn libraft::Storage| {
-        let archive = Archive::new(storage);
-        let found = archive.newest(group_id, Some(before_seconds).filter(|it| *it > 0))?;
+        let keys = BackupKey::parse_list(&backup_key)?;
+        let archive = Archive::new(storage).with_keys(&keys);
+        let found = match index {
+            0 => archive.newest(group_id, Some(before_seconds).filter(|it| *it > 0))?,
+            _ => Some(archive.describe(&format!("{group_id}@{index}"))?),
+        };
         if verify {
             if let Some(backup) = &found {
                 archive.verify_backup(&backup.name)?;

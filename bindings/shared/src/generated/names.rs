@@ -15,6 +15,8 @@ pub const NAMES: &[[&str; 3]] = &[
     ["backup_failure", "backupFailure", "backupFailure"],
     ["backup_index", "backupIndex", "backupIndex"],
     ["backup_interval_ms", "backupIntervalMs", "backupInterval"],
+    ["backup_key", "backupKey", "backupKey"],
+    ["backup_retention_ms", "backupRetentionMs", "backupRetention"],
     ["backup_to", "backupTo", "backupTo"],
     ["before_seconds", "beforeSeconds", "beforeSeconds"],
     ["boot_counter", "bootCounter", "bootCounter"],

@@ -113,6 +113,8 @@ impl Options for libraft::GroupOptions {
         "backup_interval_ms",
         "retained_backups",
         "retained_backup_days",
+        "backup_retention_ms",
+        "backup_key",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -146,6 +148,8 @@ impl Options for libraft::GroupOptions {
             "backup_interval_ms" => self.backup_interval_ms = option.read()?,
             "retained_backups" => self.retained_backups = option.read()?,
             "retained_backup_days" => self.retained_backup_days = option.read()?,
+            "backup_retention_ms" => self.backup_retention_ms = option.read()?,
+            "backup_key" => self.backup_key = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())
@@ -239,12 +243,14 @@ impl FromArgument for libraft::ProposeOptions {
 }
 
 impl Options for crate::calls::FindOptions {
-    const NAMES: &[&str] = &["before_seconds", "verify"];
+    const NAMES: &[&str] = &["before_seconds", "verify", "index", "backup_key"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
             "before_seconds" => self.before_seconds = option.read()?,
             "verify" => self.verify = option.read()?,
+            "index" => self.index = option.read()?,
+            "backup_key" => self.backup_key = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

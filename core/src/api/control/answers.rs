@@ -21,7 +21,7 @@ use crate::api::drain::drain;
 use crate::api::group::Group;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;
-use crate::backup::{Backup, ROOT};
+use crate::backup::{is_acknowledgement, Backup, ROOT};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
 use crate::disk::FileSystem;
@@ -400,6 +400,9 @@ fn call_archive(archive: &dyn Storage, call: ArchiveCall) -> Result<ControlAnswe
         }
         ArchiveCall::Remove(name) if is_object(&name) => {
             archive.remove(&name).map(|()| ControlAnswer::Done {})
+        }
+        ArchiveCall::Acknowledge(name) if is_acknowledgement(&name) => {
+            archive.put(&name, &[]).map(|()| ControlAnswer::Done {})
         }
         ArchiveCall::Sync => archive.sync().map(|()| ControlAnswer::Done {}),
         _ => Err(Error::rejected(Code::InvalidArgument, "that is no object of an archive")),

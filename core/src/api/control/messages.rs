@@ -229,6 +229,8 @@ pub enum ArchiveCall {
     Get(String),
     Remove(String),
     Sync,
+    /// Puts the empty object of an acknowledgement.
+    Acknowledge(String),
 }
 
 /// What the leader of a group does for its members, and for no other node.

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use super::calls::{CallHandler, Calls};
 use super::consensus::{Consensus, ReplicaStorage};
 use super::context::Context;
+use super::data::applied_log::AppliedLog;
 use super::data::clock::mix;
 use super::data::effect::Effects;
 use super::data::event::ReplicaEvent;
@@ -361,12 +362,25 @@ impl<C> Replica<C> {
         }
     }
 
-    /// Whether no member is known to have had a wrong state at `index`: one that differs, or that
-    /// has a skipped entry.
-    pub(crate) fn are_states_consistent_at(&self, index: Index) -> bool {
-        let has_skips = !self.members.membership().skipped.is_empty();
-        let may_hold_skipped = has_skips && index < self.cx.meta.repaired_index;
-        !may_hold_skipped && !self.machine.comparisons().has_found_difference()
+    /// `None` unless the state machine has a state.
+    pub(crate) fn applied_log(&self) -> Option<AppliedLog> {
+        let log = self.phase.consensus()?.log();
+        if !self.machine.has_state() || self.machine.applied() == 0 {
+            return None;
+        }
+        let membership = self.members.membership().clone();
+        let has_skips = !membership.skipped.is_empty();
+        Some(AppliedLog {
+            formation: self.cx.meta.formation,
+            compacted: (log.compacted_index(), log.term_of(log.compacted_index())?),
+            applied_index: self.machine.applied(),
+            last_index: log.last_log_index(),
+            last_user_index: self.machine.last_user_index(),
+            membership,
+            trusted_index_min: if has_skips { self.cx.meta.repaired_index } else { 0 },
+            have_states_differed: self.machine.comparisons().has_found_difference(),
+            reader: self.reader.clone(),
+        })
     }
 
     #[cfg(test)]

@@ -109,6 +109,10 @@ impl<C> Replica<C> {
             ReplicaEvent::FreeLog { part } => {
                 self.with_snapshots(|snapshots| snapshots.free_log(part))
             }
+            ReplicaEvent::Archived { index } => {
+                self.snapshots.on_archived(index);
+                self.with_snapshots(|snapshots| snapshots.compact_again());
+            }
             ReplicaEvent::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
             ReplicaEvent::ReadHangs { does_hang } => self.health.on_read_hangs(does_hang),
             ReplicaEvent::AuditFails { does_fail } => self.health.on_audit_fails(does_fail),

@@ -236,6 +236,11 @@ pub enum ReplicaEvent<C> {
     FreeLog {
         part: LogPart,
     },
+    /// `backup_to` needs no entry up to `index`. A replica with that option keeps the later ones,
+    /// at first all, unless it is told to free its log.
+    Archived {
+        index: Index,
+    },
     /// The node has begun or ceased to keep leadership away from itself.
     Drain {
         is_drained: bool,

@@ -13,7 +13,7 @@ use raft::eraftpb::ConfState;
 use crate::diagnostics::printable::printable;
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
 use crate::types::message::PeerIdentity;
 use crate::types::status::Member;
 use crate::types::status::MemberRole;
@@ -54,6 +54,20 @@ pub struct Membership {
     /// The ids of the formations that this one has superseded by recoveries.
     #[prost(bytes = "vec", repeated, tag = "9")]
     pub predecessors: Vec<Vec<u8>>,
+    /// What the recoveries have kept of those. 1.0.0-rc.1 does not say.
+    #[prost(message, repeated, tag = "10")]
+    pub recovered_logs: Vec<RecoveredLog>,
+}
+
+/// The last entry of a formation with which a recovery has continued.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RecoveredLog {
+    #[prost(bytes = "vec", tag = "1")]
+    pub formation: Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    pub term: Term,
+    #[prost(uint64, tag = "3")]
+    pub index: Index,
 }
 
 /// The entries after `since` have this version.

@@ -492,12 +492,12 @@ pub fn snapshot_id(formation: Uuid, raft_id: RaftId, boot: u64, counter: u64) ->
     uuid_of(hash)
 }
 
-/// The id of a node's copy of a backup. The backup may have the id of a snapshot that a running
-/// group is about to send to this node.
-pub fn restored_snapshot_id(backup: Uuid) -> Uuid {
+/// The id of a node's copy of a backup, from what identifies that. It may have the id of a snapshot
+/// that a running group is about to send to this node.
+pub fn restored_snapshot_id(backup: &[u8]) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft restored snapshot");
-    hash.update(backup.0);
+    hash.update(backup);
     uuid_of(hash)
 }
 

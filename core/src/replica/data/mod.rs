@@ -1,6 +1,7 @@
 //! Plain data that all parts of a replica share: its input and output, and what it stores and
 //! sends. Nothing here depends on a part.
 
+pub mod applied_log;
 pub mod clock;
 pub mod conf_change;
 pub mod distrust;

@@ -18,7 +18,7 @@ use crate::replica::consensus::SCAN_BYTES_MAX;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::{entry_of, ProposalId};
 use crate::replica::data::membership::{
-    ConfiguredRole, MachineVersion, MemberRecord, Membership, MEMBERS_MAX,
+    ConfiguredRole, MachineVersion, MemberRecord, Membership, RecoveredLog, MEMBERS_MAX,
 };
 use crate::replica::data::meta::Meta;
 use crate::replica::data::snapshot::{FORMATION_INDEX, FORMATION_TERM};
@@ -233,6 +233,11 @@ pub fn continue_from(
     }
     let mut membership = commit_configurations(group, reader, &mut meta)?;
     succession.assign_members(&mut membership, &meta)?;
+    let formation = meta.formation.0.to_vec();
+    let kept = RecoveredLog { formation, term: group.last_term(), index: group.last_index };
+    if !membership.recovered_logs.contains(&kept) {
+        membership.recovered_logs.push(kept);
+    }
     meta.fence(succession.formation);
     meta.was_removed = false;
     // No entry records the new membership, so the other members must start after this index.

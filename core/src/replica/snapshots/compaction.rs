@@ -1,6 +1,7 @@
 //! How much of the log is retained before the newest snapshot.
 //!
-//! A leader retains more than the options say only for members that are alive.
+//! A replica retains more than the options say only for members that are alive, and for an archive
+//! that works.
 
 use super::log_size::LogSize;
 use super::retry::is_recent;
@@ -24,6 +25,8 @@ pub struct Compaction {
     is_deferred: bool,
     /// How far the last compaction would have gone, if members have held it back.
     held_back_from: Option<Index>,
+    /// `backup_to` needs the entries after this index.
+    archived_index: Index,
 }
 
 /// Keeps the log that a member needs after its snapshot, until it has caught up.
@@ -51,6 +54,10 @@ impl Compaction {
 
     pub fn take_deferred(&mut self) -> bool {
         std::mem::take(&mut self.is_deferred)
+    }
+
+    pub fn on_archived(&mut self, index: Index) {
+        self.archived_index = index;
     }
 
     pub fn is_held_back(&self) -> bool {
@@ -108,6 +115,10 @@ impl Compaction {
         }
         if cx.has_on_disk_machine() {
             index = index.min(machine.synced_index());
+        }
+        // The node's budget frees these entries like any others that are retained.
+        if group.backup_to.is_some() && !cx.outbox.space().is_low {
+            index = index.min(self.archived_index);
         }
         self.release_pins(cx, roster, size, transfers, index, may_grow);
         let pinned = self.pins.iter().map(|pin| pin.index);

@@ -260,6 +260,10 @@ impl<C> Snapshots<C> {
     }
 
     /// The state machine is being restored from the snapshot at `index`, which the log continues.
+    pub fn on_archived(&mut self, index: Index) {
+        self.compaction.on_archived(index);
+    }
+
     pub fn on_restoring(&mut self, index: Index) {
         self.schedule.set_last_index(index);
     }

@@ -5,15 +5,20 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::write::Backups;
-use crate::backup::{Archive, Backup, BackupManifest};
+use crate::backup::{Archive, Backup, BackupManifest, RestorePoint};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
-use crate::replica::{restored_snapshot_id, Fetch, Fetched, InitialState, Membership};
+use crate::replica::{
+    restored_snapshot_id, Fetch, Fetched, InitialState, MachineVersion, Replay, StoredKeys,
+};
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::supervisor::catch_panic;
-use crate::snapshot::{SnapshotPoint, SnapshotSize};
+use crate::security::BackupKey;
+use crate::snapshot::replay::{encode_entry, encode_start};
+use crate::snapshot::{SnapshotBuilder, SnapshotPoint, SnapshotSize};
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, FEATURE_LEVEL_INCREMENTS};
 use crate::types::storage::Storage;
 
 /// The archives that the options of a group name. All calls block.
@@ -22,6 +27,7 @@ pub(crate) struct Archives<'a> {
     group: &'a GroupHandle,
     backup_to: Option<Arc<dyn Storage>>,
     restore_from: Option<Arc<dyn Storage>>,
+    keys: Arc<[BackupKey]>,
 }
 
 impl<'a> Archives<'a> {
@@ -33,7 +39,11 @@ impl<'a> Archives<'a> {
     ) -> Archives<'a> {
         let backup_to = group.options.backup_to.clone().map(&wrap);
         let restore_from = group.options.restore_from.clone().map(&wrap);
-        Archives { backups, group, backup_to, restore_from }
+        Archives { backups, group, backup_to, restore_from, keys: group.backup_keys() }
+    }
+
+    fn open<'b>(&'b self, storage: &'b dyn Storage) -> Archive<'b> {
+        Archive::new(storage).with_keys(&self.keys)
     }
 
     /// The backup that an operator means: the one with a name, or else the newest up to a time.
@@ -74,7 +84,7 @@ impl<'a> Archives<'a> {
         }
     }
 
-    /// `copied_count` is how many blocks of the backup the snapshot store has.
+    /// `copied_count` is how many blocks and increments of the backup the snapshot store has.
     fn try_fetch(
         &self,
         fetch: &Fetch,
@@ -88,7 +98,7 @@ impl<'a> Archives<'a> {
             (None, None) if self.own_backups()?.is_some() => return Ok(Fetched::Undecided),
             (None, None) => return Ok(Fetched::Nothing),
             (None, Some(storage)) => {
-                let archive = Archive::new(storage);
+                let archive = self.open(storage);
                 let own = self.own_backups()?;
                 let newest = |it: Archive<'_>| it.newest(group_id, None).map(|it| Some(it?.name));
                 // A `restore_from` that was left in the program must not bypass later backups.
@@ -100,9 +110,9 @@ impl<'a> Archives<'a> {
             }
         };
         let mut copy = || {
-            let manifest = archive.read_manifest(&name)?;
-            check_kind(&manifest, kind)?;
-            self.copy(fetch, archive, &manifest, copied_count)
+            let point = RestorePoint::named(archive, &name)?;
+            check_kind(point.state(), kind)?;
+            self.copy(fetch, &point, copied_count)
         };
         let what = format!("group {group_id} cannot begin with the backup {name}");
         copy().map(Fetched::Backup).map_err(|error| error.prefixed(&what))
@@ -110,7 +120,9 @@ impl<'a> Archives<'a> {
 
     /// `backup_to`, if that has backups of the group.
     fn own_backups(&self) -> Result<Option<Archive<'_>>> {
-        let Some(archive) = self.backup_to.as_deref().map(Archive::new) else { return Ok(None) };
+        let Some(archive) = self.backup_to.as_deref().map(|it| self.open(it)) else {
+            return Ok(None);
+        };
         let has_backups = archive.has_backups(self.group.options.group_id);
         let has_backups = has_backups.map_err(|it| it.prefixed("`backup_to` cannot be read"))?;
         Ok((has_backups && !is_on(Bug::FormBesideBackups)).then_some(archive))
@@ -120,11 +132,11 @@ impl<'a> Archives<'a> {
     /// archive as `restore_from`.
     fn source(&self) -> Result<(Archive<'_>, bool)> {
         match (self.backup_to.as_deref(), self.restore_from.as_deref()) {
-            (Some(own), None) => Ok((Archive::new(own), true)),
+            (Some(own), None) => Ok((self.open(own), true)),
             (Some(own), _) if self.group.charter.is_none() && self.own_backups()?.is_some() => {
-                Ok((Archive::new(own), true))
+                Ok((self.open(own), true))
             }
-            (_, Some(other)) => Ok((Archive::new(other), false)),
+            (_, Some(other)) => Ok((self.open(other), false)),
             (None, None) => {
                 let group_id = self.group.options.group_id;
                 let message = format!("group {group_id} has no `backup_to` on this node");
@@ -152,53 +164,120 @@ impl<'a> Archives<'a> {
     fn copy(
         &self,
         fetch: &Fetch,
-        archive: Archive<'_>,
-        manifest: &BackupManifest,
+        point: &RestorePoint,
         copied_count: &mut usize,
     ) -> Result<InitialState> {
         let group_id = self.group.options.group_id;
         let store = &self.backups.store;
-        let SnapshotPoint { snapshot, index, term, ref membership, .. } = manifest.snapshot.point;
-        let membership = Membership::from_bytes(membership)?;
+        let &Backup { index, term, machine_version, ref chain, .. } = point.backup();
+        let state = &point.state().snapshot;
+        let mut membership = point.state().membership();
+        membership.machine_versions = vec![MachineVersion { since: 0, version: machine_version }];
         // An older program could misread the state, or drop part of it.
         membership.check_machine_version(self.group.options.machine_version)?;
-        let snapshot = restored_snapshot_id(snapshot);
-        let last_user_index = membership.last_user_index;
-        let machine_version = membership.machine_version();
+        let mut snapshot = restored_snapshot_id(&state.point.snapshot.0);
+        if point.has_entries() {
+            snapshot = restored_snapshot_id(format!("{chain}@{index}").as_bytes());
+            membership.feature_level = membership.feature_level.max(FEATURE_LEVEL_INCREMENTS);
+        }
+        let mut builder = None;
         if !store.holds(group_id, snapshot) {
             // The old group's members are irrelevant to the new one. So are its skipped entries,
             // since the new log begins after them.
-            let mut point = SnapshotPoint {
+            let membership_bytes = Bytes::new();
+            let builder = builder.insert(store.begin_received(SnapshotPoint {
                 group_id,
                 snapshot,
-                membership: Bytes::new(),
-                ..manifest.snapshot.point
-            };
-            let mut bytes_max = u64::MAX;
-            if point.keys_bytes > 0 && is_on(Bug::RestoreABackupWithoutItsKeys) {
-                point.keys_bytes = 0;
-                bytes_max = manifest.snapshot.state_bytes();
-            }
-            let mut builder = store.begin_received(point)?;
+                index,
+                term,
+                membership: membership_bytes,
+                keys_bytes: 0,
+            })?);
             builder.set_feature_level(membership.feature_level);
-            let blocks = manifest.snapshot.blocks.clone();
-            builder.check_room(&SnapshotSize { blocks, ..SnapshotSize::default() })?;
-            let mut content = Buffer::default();
-            for block in manifest.snapshot.blocks.iter() {
-                let Some(left_bytes) = bytes_max.checked_sub(block.bytes.into()) else { break };
-                bytes_max = left_bytes;
-                self.check_wanted(fetch)?;
-                if !builder.add(*block)? {
-                    archive.read_block(manifest, block, &mut content)?;
-                    builder.put(&block.hash, &content)?;
-                }
-                *copied_count += 1;
+            builder
+                .check_room(&SnapshotSize { blocks: state.blocks.clone(), ..Default::default() })?;
+        }
+        let mut keys = self.copy_state(fetch, point, builder.as_mut(), copied_count)?;
+        let mut last_user_index = membership.last_user_index;
+        if point.has_entries() {
+            let stored = StoredKeys::decode(&keys, state.point.index, &state.point.membership)?;
+            let mut replay = Replay::new(stored, state.point.index);
+            let last =
+                self.copy_entries(fetch, point, &mut replay, builder.as_mut(), copied_count)?;
+            last_user_index = last_user_index.map(|index| last.unwrap_or(index));
+            keys = replay.keys().into();
+        }
+        if let Some(mut builder) = builder {
+            if !keys.is_empty() && !is_on(Bug::RestoreABackupWithoutItsKeys) {
+                builder.add_keys(&keys)?;
             }
             builder.finish()?;
             tracing::info!(group = group_id, index, "a new group has the state of a backup");
         }
         let feature_level = membership.feature_level;
         Ok(InitialState { snapshot, index, term, last_user_index, machine_version, feature_level })
+    }
+
+    /// Returns the idempotency keys of the state. There is no `builder` if this node has the copy.
+    fn copy_state(
+        &self,
+        fetch: &Fetch,
+        point: &RestorePoint,
+        mut builder: Option<&mut SnapshotBuilder>,
+        copied_count: &mut usize,
+    ) -> Result<Vec<u8>> {
+        let state = point.state();
+        let mut content = Buffer::default();
+        let mut keys = Vec::new();
+        let mut offset = 0;
+        for block in state.snapshot.blocks.iter() {
+            self.check_wanted(fetch)?;
+            if offset >= state.snapshot.state_bytes() {
+                point.objects().read_block(state, block, &mut content)?;
+                keys.extend_from_slice(&content);
+            } else if let Some(builder) = builder.as_mut() {
+                if !builder.add(*block)? {
+                    point.objects().read_block(state, block, &mut content)?;
+                    builder.put(&block.hash, &content)?;
+                }
+            }
+            offset += u64::from(block.bytes);
+            *copied_count += 1;
+        }
+        Ok(keys)
+    }
+
+    /// Copies the entries that reach `apply`, and returns the index of the last.
+    fn copy_entries(
+        &self,
+        fetch: &Fetch,
+        point: &RestorePoint,
+        replay: &mut Replay,
+        mut builder: Option<&mut SnapshotBuilder>,
+        copied_count: &mut usize,
+    ) -> Result<Option<Index>> {
+        let SnapshotPoint { index, term, .. } = point.state().snapshot.point;
+        let block_bytes = self.backups.store.block_sizes().bytes_average as usize;
+        let mut encoded = encode_start(index, term);
+        let mut last_index = None;
+        let mut flush = |encoded: &mut Vec<u8>| {
+            let added = builder.as_mut().map_or(Ok(()), |builder| builder.add_entries(encoded));
+            encoded.clear();
+            added
+        };
+        point.read_entries(|entries, membership| {
+            self.check_wanted(fetch)?;
+            for entry in entries.iter().filter_map(|entry| replay.follow(entry, membership)) {
+                encode_entry(&entry, &mut encoded);
+                last_index = Some(entry.index);
+                if encoded.len() >= block_bytes {
+                    flush(&mut encoded)?;
+                }
+            }
+            *copied_count += 1;
+            Ok(())
+        })?;
+        flush(&mut encoded).map(|()| last_index)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Writes the state of a running group to an archive.
+//! Carries out a backup call: an increment if the newest chain can take one, or else a state.
 
 use std::sync::Arc;
 
@@ -14,9 +14,10 @@ use crate::runtime::machine::queue::{MachineQueue, QueuedWork};
 use crate::runtime::snapshots::save_failed;
 use crate::runtime::supervisor::{catch_panic, Lane, Supervisor};
 use crate::runtime::system::System;
-use crate::snapshot::writer::BlockWriter;
+use crate::snapshot::writer::{BlockSink, BlockWriter};
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore, StatePoint};
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
 
 /// Copies states between a node and archives.
 pub struct Backups {
@@ -67,27 +68,32 @@ impl Backups {
         mut call: Box<BackupCall>,
     ) {
         let key = call.group().key;
-        let state = groups.current_point(key);
         // If the group has stopped or failed, the call is dropped, which fails it.
         let Some(group) = groups.group(key).filter(|group| !group.has_failed) else { return };
-        let no_state = || {
-            let message = "this replica has no state yet: wait until the group is ready";
-            Err(Error::rejected(Code::Forming, message))
+        let Some((replica, log)) = group.replica.and_then(|it| Some((it, it.applied_log()?)))
+        else {
+            return call.finish(Err(no_state()));
         };
-        let (Some(replica), Some(StatePoint { point, keys })) = (group.replica, state) else {
-            return call.finish(no_state());
+        match replica.check_not_diverged().and_then(|()| call.admit(&log)) {
+            Err(error) => call.finish(Err(error)),
+            Ok(true) => {
+                call.set_log(log);
+                self.back_up_state(groups, call);
+            }
+            Ok(false) => self.finish_on_thread(call, move |backups, call| {
+                call.add_entries(&log, backups.system.unix_seconds())
+            }),
+        }
+    }
+
+    fn back_up_state(self: Arc<Self>, groups: &mut dyn GroupAccess, call: Box<BackupCall>) {
+        let key = call.group().key;
+        let state = groups.current_point(key);
+        let (Some(group), Some(StatePoint { point, keys })) = (groups.group(key), state) else {
+            return call.finish(Err(no_state()));
         };
-        let formation = replica.status().formation;
-        let admitted = replica.check_not_diverged().and_then(|()| call.admit(formation, &point));
-        if let Err(error) = admitted {
-            return call.finish(Err(error));
-        }
-        let is_sound = |index| replica.are_states_consistent_at(index);
-        if let Some(backup) = call.unchanged(&point, |index| replica.term_of(index), is_sound) {
-            return call.finish(Ok(backup));
-        }
-        let kind = group.queue.kind;
-        if kind == MachineKind::OnDisk {
+        let id = point.snapshot;
+        if group.queue.kind == MachineKind::OnDisk {
             let state = StatePoint { point, keys };
             let write = QueuedWork::task(move |queue| self.write_state(queue, call, state));
             return group.queue.push(write);
@@ -96,23 +102,25 @@ impl Backups {
         match newest.filter(|newest| newest.point.index >= point.index && !newest.has_only_keys()) {
             // The group started from this backup, and has had no leader yet. A copy would list no
             // members, and could not be restored.
-            Some(newest) if newest.point.membership.is_empty() => return call.finish(no_state()),
-            Some(_) => return self.copy_newest(call, kind),
+            Some(newest) if newest.point.membership.is_empty() => {
+                return call.finish(Err(no_state()))
+            }
+            Some(_) => return self.copy_newest(call, id),
             None => {}
         }
         if let Err(error) = group.handle.reserve(1, 0) {
             return call.finish(Err(error));
         }
         let callback = Callback::quick(move |taken| match taken {
-            Ok(_) => self.copy_newest(call, kind),
+            Ok(_) => self.copy_newest(call, id),
             Err(error) => call.finish(Err(error)),
         });
         let completion = Call::One { callback, bytes: 0 };
         groups.step(key, ReplicaEvent::TakeSnapshot { completion });
     }
 
-    /// Copies the newest snapshot of this node to the archive.
-    fn copy_newest(self: &Arc<Self>, call: Box<BackupCall>, kind: MachineKind) {
+    /// Copies the newest snapshot of this node to the archive. `id` identifies the attempt.
+    fn copy_newest(self: &Arc<Self>, call: Box<BackupCall>, id: Uuid) {
         self.finish_on_thread(call, move |backups, call| {
             let mut reader = backups.store.open_newest(call.group().options.group_id)?;
             if reader.manifest().has_only_keys() {
@@ -121,7 +129,7 @@ impl Backups {
                                next entry";
                 return Err(Error::rejected(Code::Busy, message));
             }
-            let copied = backups.copy(call, &mut reader, kind);
+            let copied = backups.copy(call, &mut reader, id);
             if reader.failure().is_some_and(|failure| failure.code == Code::Corrupted) {
                 // The next backup begins with a new snapshot.
                 let snapshot = reader.manifest().point.snapshot;
@@ -152,15 +160,11 @@ impl Backups {
             self.finish_on_thread(call, move |backups, call| {
                 let prepared =
                     prepared.map_err(|error| save_failed("prepare_snapshot", &queue, &error))?;
-                let writer = backups.writer(call, &point, queue.kind)?;
+                let writer = backups.writer(call, &point, point.snapshot)?;
                 let writer = BlockWriter::new(writer, block_sizes).with_keys(keys);
                 let (mut writer, saved) = save_to(writer, prepared)?;
                 writer.end(saved.map_err(|error| save_failed("save_snapshot", &queue, &error)))?;
-                let writer = writer.into_sink();
-                match call.duplicate(&point, writer.blocks()) {
-                    Some(previous) => Ok(Some(previous)),
-                    None => writer.finish(),
-                }
+                writer.into_sink().finish()
             });
         });
         queue.call(Request::PrepareSnapshot(reply));
@@ -168,20 +172,17 @@ impl Backups {
 
     fn copy(
         &self,
-        call: &BackupCall,
+        call: &mut BackupCall,
         reader: &mut BlockReader,
-        kind: MachineKind,
+        id: Uuid,
     ) -> Result<Option<Backup>> {
         let manifest = reader.manifest().clone();
-        if let Some(previous) = call.duplicate(&manifest.point, &manifest.blocks) {
-            return Ok(Some(previous));
-        }
-        let mut writer = self.writer(call, &manifest.point, kind)?;
+        let mut writer = self.writer(call, &manifest.point, id)?;
         for block in manifest.blocks.iter() {
-            if writer.add(*block)? {
+            if writer.reuse(*block)? {
                 reader.skip_block();
             } else {
-                writer.put(block.hash, reader.next_block()?.unwrap_or_default())?;
+                writer.take(reader.next_block()?.unwrap_or_default())?;
             }
         }
         writer.finish()
@@ -189,24 +190,23 @@ impl Backups {
 
     fn writer(
         &self,
-        call: &BackupCall,
+        call: &mut BackupCall,
         point: &SnapshotPoint,
-        kind: MachineKind,
+        id: Uuid,
     ) -> Result<BackupWriter> {
-        let writer = call.writer(&self.cluster, kind, self.system.unix_seconds(), point.clone())?;
-        Ok(writer.with_compression(self.store.compresses_at(point.feature_level())))
+        call.writer(&self.cluster, id, self.system.unix_seconds(), point.clone())
     }
 
     /// `work` returns `None` if the backup must begin again.
     fn finish_on_thread(
         self: &Arc<Self>,
-        call: Box<BackupCall>,
-        work: impl FnOnce(&Backups, &BackupCall) -> Result<Option<Backup>> + Send + 'static,
+        mut call: Box<BackupCall>,
+        work: impl FnOnce(&Backups, &mut BackupCall) -> Result<Option<Backup>> + Send + 'static,
     ) {
         let backups = self.clone();
         let lane = if call.is_scheduled() { Lane::ScheduledBackup } else { Lane::Backup };
         self.supervisor.run(lane, "a backup", move |_| {
-            let result = catch_panic("the backup", || work(&backups, &call));
+            let result = catch_panic("the backup", || work(&backups, &mut call));
             // A stop fails the state machine's request, which is not its fault.
             let cause = |error| call.group().check_in_service().err().unwrap_or(error);
             match result.map_err(cause).transpose() {
@@ -215,4 +215,8 @@ impl Backups {
             }
         });
     }
+}
+
+pub(super) fn no_state() -> Error {
+    Error::rejected(Code::Forming, "this replica has no state yet: wait until the group is ready")
 }

@@ -5,19 +5,25 @@ use std::sync::Arc;
 use super::closed;
 use super::completions::{Completions, Invocation};
 use super::group_handle::GroupHandle;
-use crate::backup::{Archive, Backup, BackupBaseline, BackupChain, BackupOrigin, BackupWriter};
-use crate::machine::MachineKind;
-use crate::replica::Membership;
-use crate::snapshot::{Block, SnapshotPoint};
+use crate::backup::{
+    confirm, Archive, Backup, BackupBaseline, BackupChain, BackupOrigin, BackupWriter, ChainTip,
+    Extension,
+};
+use crate::replica::AppliedLog;
+use crate::security::BackupKey;
+use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, Term, Uuid};
+use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
 /// Receives the result of a backup.
 pub(crate) type BackupDone = Box<dyn FnOnce(Result<Backup>) + Send>;
 
+/// Receives the chain of a scheduled full backup, before its state is written.
+pub(in crate::runtime) type ChainBegun = Box<dyn Fn(ChainTip) + Send>;
+
 /// How often a backup begins, while others come in between.
-const ATTEMPTS_MAX: u32 = 3;
+const ATTEMPTS_MAX: u32 = 5;
 
 /// A backup in progress. It counts as a pending call of the group, and fails if it is dropped.
 pub(crate) struct BackupCall {
@@ -27,12 +33,15 @@ pub(crate) struct BackupCall {
     archive: Option<Arc<dyn Storage>>,
     /// `None` once it is called.
     done: Option<BackupDone>,
-    /// Identifies the attempt. The event loop sets it, and the formation, before any write.
-    id: Uuid,
-    formation: Uuid,
+    keys: Arc<[BackupKey]>,
+    /// The event loop sets it before a state is written.
+    log: Option<AppliedLog>,
     baseline: BackupBaseline,
     attempts: u32,
-    is_scheduled: bool,
+    /// Whether an increment will not do.
+    needs_state: bool,
+    /// Only in a call of the schedule.
+    on_begun: Option<ChainBegun>,
     /// The chain in which the schedule has found damage.
     damaged: Option<BackupChain>,
 }
@@ -46,27 +55,33 @@ impl BackupCall {
         done: BackupDone,
     ) -> BackupCall {
         BackupCall {
+            keys: group.backup_keys(),
             group,
             completions,
             archive: Some(archive),
             done: Some(done),
-            id: Uuid::NIL,
-            formation: Uuid::NIL,
+            log: None,
             baseline: BackupBaseline::default(),
             attempts: 0,
-            is_scheduled: false,
+            needs_state: false,
+            on_begun: None,
             damaged: None,
         }
     }
 
-    /// Makes this a call of the group's schedule.
-    pub(in crate::runtime) fn set_scheduled(&mut self, damaged: Option<BackupChain>) {
-        self.is_scheduled = true;
+    /// Makes this a full backup of the group's schedule, which adds the increments itself.
+    pub(in crate::runtime) fn set_scheduled(
+        &mut self,
+        damaged: Option<BackupChain>,
+        on_begun: ChainBegun,
+    ) {
+        self.needs_state = true;
+        self.on_begun = Some(on_begun);
         self.damaged = damaged;
     }
 
     pub(in crate::runtime) fn is_scheduled(&self) -> bool {
-        self.is_scheduled
+        self.on_begun.is_some()
     }
 
     pub(crate) fn group(&self) -> &Arc<GroupHandle> {
@@ -84,8 +99,8 @@ impl BackupCall {
                            archive does not list what it has stored: try again";
             return Err(Error::rejected(Code::Busy, message));
         }
-        self.baseline =
-            BackupBaseline::read(Archive::new(&*storage), cluster, group_id, self.damaged)?;
+        let archive = Archive::new(&*storage).with_keys(&self.keys);
+        self.baseline = BackupBaseline::read(archive, cluster, group_id, self.damaged)?;
         Ok(())
     }
 
@@ -93,71 +108,75 @@ impl BackupCall {
         self.archive.clone().ok_or_else(closed)
     }
 
-    /// Takes note of the replica's current state, which `point` describes. Fails if the archive
-    /// must not get a backup of it.
-    pub(in crate::runtime) fn admit(
+    /// Fails if the archive must not get a backup of this replica. Otherwise returns whether the
+    /// backup must hold its state.
+    pub(in crate::runtime) fn admit(&mut self, log: &AppliedLog) -> Result<bool> {
+        self.baseline.check(log.formation, log.applied_index)?;
+        Ok(self.needs_state || self.baseline.tip(log.formation).is_none())
+    }
+
+    /// Keeps the log whose state the backup is about to hold.
+    pub(in crate::runtime) fn set_log(&mut self, log: AppliedLog) {
+        self.log = Some(log);
+    }
+
+    /// Adds the applied entries to the newest chain. `None` if the call must begin again, perhaps
+    /// for a full backup. Blocks.
+    pub(in crate::runtime) fn add_entries(
         &mut self,
-        formation: Uuid,
-        point: &SnapshotPoint,
-    ) -> Result<()> {
-        self.id = point.snapshot;
-        self.formation = formation;
-        self.baseline.check(formation, point.index)
-    }
-
-    /// Returns the newest backup if nothing was applied since. `term_of` returns the term of a log
-    /// entry. `is_sound` returns whether every member's state at an index can be trusted.
-    pub(in crate::runtime) fn unchanged(
-        &self,
-        point: &SnapshotPoint,
-        term_of: impl Fn(Index) -> Option<Term>,
-        is_sound: impl Fn(Index) -> bool,
-    ) -> Option<Backup> {
-        let previous = self.baseline.previous(self.formation)?;
-        let SnapshotPoint { index, term, .. } = previous.snapshot.point;
-        // Another term means that all disks were set back to older copies.
-        let is_trusted = term_of(index) == Some(term) && is_sound(index);
-        // Internal entries do not change the state.
-        let membership = Membership::from_bytes(&point.membership).ok()?;
-        let seen = membership.last_user_index;
-        let is_same =
-            index == point.index || seen.is_some() && seen == previous.membership().last_user_index;
-        (is_trusted && is_same && previous.describes(&membership))
-            .then(|| Backup { written_bytes: 0, ..previous.backup() })
-    }
-
-    /// Returns the newest backup if it has these blocks, and this is a call of the schedule.
-    /// Internal entries, such as that of a new leader, raise the index of an idle group. A second
-    /// backup of its state would push an older state out of the retention.
-    pub(in crate::runtime) fn duplicate(
-        &self,
-        point: &SnapshotPoint,
-        blocks: &[Block],
-    ) -> Option<Backup> {
-        if !self.is_scheduled {
-            return None;
+        log: &AppliedLog,
+        made_at_seconds: u64,
+    ) -> Result<Option<Backup>> {
+        let storage = self.archive()?;
+        let archive = Archive::new(&*storage).with_keys(&self.keys);
+        let Some((mut tip, last)) = self.baseline.tip(log.formation) else { return Ok(None) };
+        let proceed = || self.group.check_in_service();
+        let extension = if tip.is_in(log)? {
+            tip.extend(archive, log, log.applied_index, made_at_seconds, &proceed)?
+        } else {
+            Extension::NeedsState
+        };
+        match extension {
+            Extension::Complete(added) if added.is_empty() => {
+                Ok(Some(Backup { written_bytes: 0, ..last.backup() }))
+            }
+            Extension::Complete(added) if !tip.is_outweighed() => confirm(archive, &added),
+            _ => {
+                self.needs_state = true;
+                Ok(None)
+            }
         }
-        let previous = self.baseline.previous(self.formation)?;
-        let membership = Membership::from_bytes(&point.membership).ok()?;
-        let is_same = previous.snapshot.blocks.as_slice() == blocks;
-        (is_same && previous.describes(&membership)).then(|| previous.backup())
     }
 
     /// Begins to write the state of `point` to the archive, for as long as the group is in service.
     pub(in crate::runtime) fn writer(
-        &self,
+        &mut self,
         cluster: &str,
-        machine_kind: MachineKind,
+        id: Uuid,
         made_at_seconds: u64,
         point: SnapshotPoint,
     ) -> Result<BackupWriter> {
-        let cluster = cluster.to_string();
-        let formation = self.formation;
         let group = self.group.clone();
-        let data = group.charter.as_ref().map(|charter| charter.data.clone()).unwrap_or_default();
-        let origin = BackupOrigin { cluster, formation, machine_kind, data, made_at_seconds };
+        let log = self.log.take().expect("each attempt that writes a state has a log");
+        let last_entry = log.fingerprint(point.index)?;
+        let origin = BackupOrigin {
+            cluster: cluster.to_string(),
+            formation: log.formation,
+            machine_kind: group.machine_kind,
+            data: group.charter.as_ref().map(|charter| charter.data.clone()).unwrap_or_default(),
+            made_at_seconds,
+        };
         let proceed = Box::new(move || group.check_in_service());
-        BackupWriter::begin(self.archive()?, &self.baseline, self.id, origin, point, proceed)
+        let keys = self.keys.clone();
+        let mut writer =
+            BackupWriter::begin(self.archive()?, keys, &self.baseline, id, origin, point, proceed)?;
+        if let Some((_, crc)) = last_entry {
+            writer.set_last_entry_crc(crc);
+        }
+        if let Some(on_begun) = &self.on_begun {
+            on_begun(writer.tip());
+        }
+        Ok(writer)
     }
 
     /// Passes the result to the program, on the completion thread.
@@ -169,7 +188,7 @@ impl BackupCall {
         let Some(done) = self.done.take() else { return };
         // The schedule logs its own failures.
         if let Err(error) = &result {
-            if !self.is_scheduled {
+            if !self.is_scheduled() {
                 let group = self.group.options.group_id;
                 tracing::warn!(group, %error, "a group was not backed up");
             }

@@ -21,6 +21,7 @@ use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{HealthCondition, StatusIndexes, WantedRoom, FORMATION_INDEX};
 use crate::runtime::memory::{MemoryAccount, MemoryBudget, MemoryRefusal, PendingBytes};
 use crate::runtime::system::System;
+use crate::security::BackupKey;
 use crate::types::charter::{generation_of, Charter, Generation};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
@@ -54,6 +55,7 @@ pub(crate) struct GroupHandle {
     /// See [`Machine::private`](crate::Machine::private).
     pub(crate) is_private: bool,
     pub(crate) machine_kind: MachineKind,
+    backup_keys: Mutex<Arc<[BackupKey]>>,
     /// If set, calls are refused with the failure in `published`.
     out_of_service: AtomicBool,
     pending_count: AtomicUsize,
@@ -129,25 +131,28 @@ impl Drop for WaiterGuard<'_> {
     }
 }
 
-/// The state of a group's backup schedule.
+/// What a member knows of its group's backups.
 #[derive(Debug, Default)]
 pub(crate) struct BackupReport {
-    /// The term in which this replica leads the group, and so runs the schedule.
-    pub(crate) term: Term,
     pub(crate) index: Index,
     pub(crate) age_ms: u64,
     pub(crate) failure: Option<Error>,
-    /// Whether that failure is a problem for the group's health.
-    pub(crate) is_lasting: bool,
+    pub(crate) problems: Vec<(ProblemKind, String)>,
+}
+
+/// What the backup schedule needs of a replica's status.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BackupProgress {
+    /// 0 unless it leads, and has applied the entries of all earlier terms.
+    pub(crate) leading_term: Term,
+    pub(crate) applied_index: Index,
+    pub(crate) snapshot_index: Index,
+    pub(crate) feature_level: u64,
 }
 
 impl PublishedState {
     fn leader_term(&self) -> Option<Term> {
         (self.status.role == Role::Leader).then_some(self.status.term)
-    }
-
-    fn backups(&self) -> Option<&BackupReport> {
-        (self.leader_term() == Some(self.backups.term)).then_some(&self.backups)
     }
 
     fn find_problems(&self) -> Vec<Problem> {
@@ -162,9 +167,7 @@ impl PublishedState {
                 _ => format!("{bytes} of {total_bytes} bytes"),
             })
         }));
-        let lasting = self.backups().filter(|backups| backups.is_lasting);
-        let failure = lasting.and_then(|backups| backups.failure.as_ref());
-        problems.extend(failure.map(|failure| ProblemKind::BackupsFail.with(&*failure.message)));
+        problems.extend(self.backups.problems.iter().map(|(kind, detail)| kind.with(&**detail)));
         problems
     }
 
@@ -202,6 +205,10 @@ impl GroupHandle {
         GroupHandle {
             key,
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
+            // The options have been checked.
+            backup_keys: Mutex::new(
+                BackupKey::parse_list(&options.backup_key).unwrap_or_default().into(),
+            ),
             options: Arc::new(options),
             charter: None,
             is_private: false,
@@ -431,11 +438,9 @@ impl GroupHandle {
             status.failures_tolerated = condition.failures_tolerated;
             status.pending_change.clone_from(&condition.pending_change);
         }
-        if let Some(backups) = published.backups() {
-            status.backup_index = backups.index;
-            status.backup_age_ms = backups.age_ms;
-            status.backup_failure.clone_from(&backups.failure);
-        }
+        status.backup_index = published.backups.index;
+        status.backup_age_ms = published.backups.age_ms;
+        status.backup_failure.clone_from(&published.backups.failure);
         drop(published);
         status.received_snapshot_bytes = received.bytes;
         status.received_snapshot_total_bytes = received.total_bytes;
@@ -492,15 +497,32 @@ impl GroupHandle {
         self.published().members.iter().any(is_peer)
     }
 
-    /// The current term, if this replica leads the group.
-    pub(crate) fn leader_term(&self) -> Option<Term> {
-        self.published().leader_term()
+    /// `None` unless the replica is in service, and has a state.
+    pub(crate) fn backup_progress(&self) -> Option<BackupProgress> {
+        let PublishedState { status, .. } = &*self.published();
+        (status.failure.is_none() && status.applied_index > 0).then_some(BackupProgress {
+            leading_term: status.leading_term,
+            applied_index: status.applied_index,
+            snapshot_index: status.snapshot_index,
+            feature_level: status.feature_level.into(),
+        })
     }
 
     pub(crate) fn publish_backups(&self, backups: BackupReport) {
         let mut published = self.published();
+        let has_other_problems = published.backups.problems != backups.problems;
         published.backups = backups;
-        self.note_problems(&mut published);
+        if has_other_problems {
+            self.note_problems(&mut published);
+        }
+    }
+
+    pub(crate) fn backup_keys(&self) -> Arc<[BackupKey]> {
+        self.backup_keys.lock().clone()
+    }
+
+    pub(in crate::runtime) fn set_backup_keys(&self, keys: Vec<BackupKey>) {
+        *self.backup_keys.lock() = keys.into();
     }
 
     /// Whether the state machine has been dropped.

@@ -17,8 +17,8 @@ use crate::machine::{
 };
 use crate::os::lock::Mutex;
 use crate::replica::{
-    ChangeRequest, Fetched, Payload, Replica, ReplicaEvent, SnapshotTaken, StateHash, StoredKeys,
-    BLOCK_BYTES,
+    AppliedLog, ChangeRequest, Fetched, Payload, Replica, ReplicaEvent, SnapshotTaken, StateHash,
+    StoredKeys, BLOCK_BYTES,
 };
 use crate::runtime::system::Wake;
 use crate::snapshot::Audit;
@@ -102,6 +102,11 @@ pub(crate) enum LoopCommand {
     },
     /// Continue a backup with the state machine's current state.
     BackUp(Box<BackupCall>),
+    /// A job of the backup schedule asks what a replica has applied, without waking it.
+    ReadAppliedLog {
+        key: GroupKey,
+        done: Box<dyn FnOnce(Option<AppliedLog>) + Send>,
+    },
     /// A snapshot is about to arrive; saving the old state can avoid much of the transfer.
     SaveState {
         key: GroupKey,

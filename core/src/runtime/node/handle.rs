@@ -39,6 +39,7 @@ use crate::runtime::system::System;
 use crate::runtime::timers::Timers;
 use crate::runtime::transfer::{RateLimit, TransferRegistry};
 use crate::runtime::watched_store::WatchedStore;
+use crate::security::BackupKey;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
@@ -324,6 +325,13 @@ impl NodeHandle {
             Ok(()) => self.stores.backups.begin(call),
             Err(error) => call.finish(Err(error)),
         }
+    }
+
+    pub(crate) fn set_backup_keys(&self, group_id: GroupId, keys: Vec<BackupKey>) -> Result<()> {
+        let message = format!("group {group_id} does not run on this node");
+        let group = self.group(group_id).ok_or(Error::rejected(Code::GroupNotFound, message))?;
+        self.stores.backup_schedule.set_keys(&group, keys);
+        Ok(())
     }
 
     pub(crate) fn archives_of<'a>(&'a self, group: &'a GroupHandle) -> Archives<'a> {

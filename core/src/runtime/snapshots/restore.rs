@@ -8,12 +8,15 @@ use std::time::Duration;
 
 use super::MachineSnapshots;
 use crate::machine::lent::Lent;
-use crate::machine::{MachineResult, Reply, Request, SnapshotInfo, SnapshotReader};
+use crate::machine::{
+    Apply, MachineKind, MachineResult, Reply, Request, SnapshotInfo, SnapshotReader,
+};
 use crate::replica::StoredKeys;
 use crate::runtime::calls::inbox::MachineAnswer;
 use crate::runtime::machine::queue::{describe, MachineQueue, QueuedWork};
-use crate::runtime::supervisor::{Job, Lane, POLL_INTERVAL};
-use crate::snapshot::{BlockReader, SnapshotPoint};
+use crate::runtime::supervisor::{Job, JobGuard, Lane, POLL_INTERVAL};
+use crate::snapshot::replay::{read_start, ReplayReader};
+use crate::snapshot::BlockReader;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
 use crate::types::shortage::retry_delay;
@@ -156,8 +159,7 @@ impl MachineSnapshots {
         answer: impl FnOnce(Result<Option<Box<StoredKeys>>>) -> MachineAnswer + Send + 'static,
     ) {
         let manifest = reader.manifest().clone();
-        let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
-        let info = SnapshotInfo { index, term, bytes: manifest.state_bytes() };
+        let snapshot = manifest.point.snapshot;
         // Damage must be found before the program has read anything, if the state could be rebuilt
         // from the log instead, if the restore cannot be repeated, or if files may be linked.
         let has_whole_log = matches!(restore, RestoreSource::Newest { has_whole_log: true });
@@ -170,10 +172,12 @@ impl MachineSnapshots {
                 return self.not_read(queue, snapshot, restore, error, false);
             }
         }
-        let keys = match reader.read_keys() {
-            Ok(keys) => keys,
+        let parts = reader.read_keys().and_then(|keys| Ok((keys, read_start(&mut reader)?)));
+        let (keys, (index, term)) = match parts {
+            Ok(parts) => parts,
             Err(error) => return self.not_read(queue, snapshot, restore, error, false),
         };
+        let info = SnapshotInfo { index, term, bytes: manifest.state_bytes() };
         let reader = Lent::new(reader);
         let watch = self.supervisor.watch(Lane::Restore, "a restore");
         let job = watch.job.clone();
@@ -196,21 +200,29 @@ impl MachineSnapshots {
         let queue_of_reply = queue.clone();
         let reply = Reply::new(move |restored: MachineResult<()>| {
             let queue = queue_of_reply;
-            drop(watch);
-            let failure = reader.take_back().ok().and_then(|reader| reader.failure().cloned());
+            let reader = reader.take_back().ok();
+            let failure = reader.as_ref().and_then(|reader| reader.failure().cloned());
+            let end = RestoreEnd {
+                snapshots,
+                snapshot,
+                restore,
+                watch,
+                answer: Box::new(move |result| answer(result.map(|()| keys))),
+            };
             // Whatever the program reports, it has not seen the whole state. But after an
             // asynchronous failure, a second attempt could overlap with what is left of this one.
-            if !queue.has_failed() {
-                if let Some(error) = failure {
-                    return snapshots.not_read(&queue, snapshot, restore, error, true);
-                }
+            if let (Some(error), false) = (failure, queue.has_failed()) {
+                return end.not_read(&queue, error);
             }
-            queue.failed_restores.store(0, Ordering::Relaxed);
-            let result = restored.map_err(|error| {
-                let message = describe("restore_snapshot", queue.group_id, &error);
-                Error::unknown(Code::RestoreFailed, message)
-            });
-            queue.answered(Some(answer(result.map(|()| keys))));
+            match (restored, reader) {
+                (Ok(()), Some(reader)) if manifest.entries_bytes > 0 => {
+                    end.resume(&queue, move |end, queue| match ReplayReader::new(reader) {
+                        Ok(entries) => end.replay(queue, entries),
+                        Err(error) => end.not_read(queue, error),
+                    });
+                }
+                (restored, _) => end.finish(&queue, "restore_snapshot", restored),
+            }
         });
         queue.call(Request::RestoreSnapshot(for_program, reply));
     }
@@ -253,6 +265,65 @@ impl MachineSnapshots {
             Code::Io => !self.is_storage_of_program && failures >= FAILED_READS_MAX,
             _ => false,
         }
+    }
+}
+
+/// A restore whose state machine has answered `restore_snapshot`. It still has to apply the entries
+/// of the snapshot, if there are any.
+struct RestoreEnd {
+    snapshots: Arc<MachineSnapshots>,
+    snapshot: Uuid,
+    restore: RestoreSource,
+    watch: JobGuard,
+    answer: Box<dyn FnOnce(Result<()>) -> MachineAnswer + Send>,
+}
+
+impl RestoreEnd {
+    /// Makes the next request on a thread of the queue, ahead of all other work.
+    fn resume(
+        self,
+        queue: &Arc<MachineQueue>,
+        request: impl FnOnce(RestoreEnd, &Arc<MachineQueue>) + Send + 'static,
+    ) {
+        self.watch.job.progress();
+        queue.answered_before_retry();
+        queue.resume_with(QueuedWork::restore(move |queue| request(self, queue)));
+    }
+
+    fn replay(self, queue: &Arc<MachineQueue>, mut reader: ReplayReader) {
+        let entries = match reader.next_batch() {
+            Ok(entries) => entries,
+            Err(error) => return self.not_read(queue, error),
+        };
+        let of_reply = queue.clone();
+        let Some((first, last)) = entries.first().zip(entries.last()) else {
+            if queue.kind != MachineKind::OnDisk {
+                return self.finish(queue, "apply", Ok(()));
+            }
+            // The replica takes a restored state for durable.
+            let reply = Reply::new(move |synced| self.finish(&of_reply, "sync", synced));
+            return queue.call(Request::Sync(reply));
+        };
+        let what = format!("apply, for the entries {} to {} of a backup,", first.index, last.index);
+        let reply = Reply::new(move |applied| match applied {
+            Ok(_) => self.resume(&of_reply, move |end, queue| end.replay(queue, reader)),
+            Err(error) => self.finish(&of_reply, &what, Err(error)),
+        });
+        queue.call(Request::Apply(Apply { entries, reply }));
+    }
+
+    fn not_read(self, queue: &Arc<MachineQueue>, error: Error) {
+        drop(self.watch);
+        self.snapshots.not_read(queue, self.snapshot, self.restore, error, true);
+    }
+
+    fn finish(self, queue: &Arc<MachineQueue>, callback: &str, result: MachineResult<()>) {
+        drop(self.watch);
+        queue.failed_restores.store(0, Ordering::Relaxed);
+        let result = result.map_err(|error| {
+            Error::unknown(Code::RestoreFailed, describe(callback, queue.group_id, &error))
+        });
+        queue.answered(Some((self.answer)(result)));
     }
 }
 

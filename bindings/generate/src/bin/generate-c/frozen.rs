@@ -34,7 +34,7 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
          machine_version made_at_seconds is_deleted",
     ),
     ("BackupList", "backup_list", "backups problems"),
-    ("FindOptions", "find_options", "before_seconds verify"),
+    ("FindOptions", "find_options", "before_seconds verify index backup_key"),
     ("Item", "store_item", "key value create_revision mod_revision version lease"),
     ("Page", "store_page", "items count revision more"),
     ("Event", "store_event", "item previous kind"),

@@ -1,134 +1,238 @@
-//! The job of a schedule: backs up the group if that is due, verifies the newest backup, and
-//! applies the retention. It blocks its thread, and ends early if its group stops.
+//! The jobs of a schedule. Each blocks its thread, and ends early if its group stops.
 
 use std::sync::Arc;
 
-use super::timetable::GoodBackup;
-use super::BackupSchedule;
-use crate::backup::{Archive, Backup, BackupChain, BackupPath, Retention, VerificationCache};
+use super::increments::{ChainEvent, OpenChains};
+use super::timetable::{JobKind, Sighting, IDLE_INTERVALS};
+use super::{BackupSchedule, ScheduledGroup};
+use crate::backup::{
+    Archive, ArchiveListing, BackupChain, BackupPath, Retention, VerificationCache,
+};
 use crate::os::lock::Mutex;
+use crate::replica::{AppliedLog, FORMATION_INDEX};
+use crate::runtime::backup::write::no_state;
 use crate::runtime::calls::backup_call::BackupCall;
 use crate::runtime::calls::group_handle::GroupHandle;
+use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::supervisor::{catch_panic, POLL_INTERVAL};
 use crate::runtime::system::Signal;
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, Term, Uuid};
 use crate::types::storage::Storage;
 
-/// What the jobs of a group have learned about its archive.
+/// A chain is not read again and again at more than this rate.
+const VERIFIED_BYTES_PER_MS: u64 = 1 << 10;
+
+/// What a leader has read of its archive.
 #[derive(Default)]
-pub(super) struct ArchiveStatus {
-    /// The name of the last backup that a job has made or confirmed, and when that job began.
-    current: Option<(String, i64)>,
-    /// When a damaged backup was last replaced.
-    replaced_at_ms: Option<i64>,
-    verifications: VerificationCache,
+pub(super) struct Verifications {
+    cache: VerificationCache,
+    /// The chain that was last found intact, and when.
+    last: Option<(BackupChain, i64)>,
+}
+
+/// A job, with the state that only it may use while it runs.
+pub(super) enum JobWork {
+    Increment { chains: Box<OpenChains>, events: Vec<ChainEvent>, is_due: bool },
+    Full { damaged: Option<BackupChain> },
+    Look { current: Option<(BackupChain, Index, u64)>, verifications: Verifications },
 }
 
 pub(super) struct ScheduledJob {
     pub(super) schedule: Arc<BackupSchedule>,
     pub(super) group: Arc<GroupHandle>,
     pub(super) archive: Arc<dyn Storage>,
-    pub(super) archive_status: ArchiveStatus,
+    /// The term in which the replica led when the job began.
+    pub(super) term: Option<Term>,
+    pub(super) begun_ms: i64,
 }
 
 impl ScheduledJob {
-    pub(super) fn run(mut self) {
-        let mut good = None;
-        let failure = catch_panic("the schedule", || {
-            let written = self.back_up_if_due(self.newest()?);
-            // The retention also follows a failure, which may be that of a full archive.
-            let retained = self.verify_and_retain(&mut good);
-            written.and(retained)
-        })
-        .err();
-        if let (Some(error), Ok(())) = (&failure, self.group.check_in_service()) {
-            let group = self.group.options.group_id;
-            tracing::warn!(group, %error, "a scheduled backup has failed");
-        }
-        self.schedule.finish(self.group.key, self.archive_status, good, failure);
-    }
-
-    /// The newest backup of this formation.
-    fn newest(&self) -> Result<Option<BackupPath>> {
-        let listing = Archive::new(&*self.archive).listing(self.group.options.group_id)?;
-        let formation = self.group.status().formation;
-        let newest = listing.paths().rfind(|path| path.chain.formation == formation);
-        Ok(newest)
-    }
-
-    fn back_up_if_due(&mut self, newest: Option<BackupPath>) -> Result<()> {
-        let current_at_ms = newest.and_then(|path| self.current_at_ms(path));
-        if let Some(at_ms) = current_at_ms {
-            // The rest of this job may take long, or never end.
-            self.schedule.update(self.group.key, |it| it.timetable.found(at_ms));
-        }
-        if newest.is_none() && self.archive_status.current.take().is_some() {
-            let group = self.group.options.group_id;
-            tracing::warn!(group, "`backup_to` has lost the group's backups: is it mounted?");
-        }
-        let begun_ms = self.schedule.now_ms();
-        let interval_ms = self.group.options.backup_interval_ms as i64;
-        let is_long_ago = |at_ms: Option<i64>| at_ms.is_none_or(|it| begun_ms >= it + interval_ms);
-        let damaged = newest
-            .map(|it| it.chain)
-            .filter(|it| self.archive_status.verifications.has_damage(*it));
-        // The reads may be at fault, so not every retry writes the whole state again.
-        let is_replaced = damaged.is_some() && is_long_ago(self.archive_status.replaced_at_ms);
-        if is_replaced || is_long_ago(current_at_ms) {
-            self.archive_status.current = Some((self.back_up(damaged)?.name, begun_ms));
-            self.archive_status.replaced_at_ms = damaged.map(|_| begun_ms);
-        }
-        Ok(())
-    }
-
-    /// When a backup was last known to hold the current state; `None` if it is dated in the future.
-    fn current_at_ms(&self, path: BackupPath) -> Option<i64> {
-        match &self.archive_status.current {
-            Some((name, at_ms)) if *name == path.to_string() => Some(*at_ms),
-            _ => {
-                let now_seconds = self.schedule.backups.system.unix_seconds();
-                let age = u32::try_from(now_seconds.checked_sub(path.made_at_seconds)?).ok()?;
-                Some(self.schedule.now_ms() - i64::from(age) * 1000)
+    pub(super) fn run(&self, work: JobWork) {
+        match work {
+            JobWork::Increment { mut chains, events, is_due } => {
+                let result = self.attempt(|| self.add_entries(&mut chains, events, is_due));
+                self.end(JobKind::Increment, result.as_ref().err(), is_due, |scheduled| {
+                    let sighting = result.as_ref().ok().copied().flatten();
+                    scheduled.on_entries_added(self, chains, sighting);
+                });
+            }
+            JobWork::Full { damaged } => {
+                let result = self.attempt(|| self.back_up_state(damaged));
+                self.end(JobKind::Full, result.as_ref().err(), true, |scheduled| {
+                    scheduled.on_full_ended(result.as_ref().ok().cloned());
+                });
+            }
+            JobWork::Look { current, mut verifications } => {
+                let result = self.attempt(|| self.look(current, &mut verifications));
+                let damaged =
+                    current.map(|it| it.0).filter(|it| verifications.cache.has_damage(*it));
+                self.end(JobKind::Look, result.as_ref().err(), true, |scheduled| {
+                    scheduled.on_looked(verifications, damaged);
+                });
             }
         }
     }
 
-    fn back_up(&self, damaged: Option<BackupChain>) -> Result<Backup> {
-        let result = Arc::new(Mutex::new(None));
-        let arrived = Arc::new(Signal::default());
-        let result_of_call = result.clone();
-        let arrived_of_call = arrived.clone();
-        let done = Box::new(move |backup| {
-            *result_of_call.lock() = Some(backup);
-            arrived_of_call.give();
+    fn attempt<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let result = catch_panic("the backup schedule", work);
+        if let (Err(error), Ok(())) = (&result, self.group.check_in_service()) {
+            let group = self.group.options.group_id;
+            tracing::warn!(group, %error, "a job of the backup schedule has failed");
+        }
+        result
+    }
+
+    fn end(
+        &self,
+        kind: JobKind,
+        failure: Option<&Error>,
+        was_due: bool,
+        record: impl FnOnce(&mut ScheduledGroup),
+    ) {
+        let now_ms = self.schedule.now_ms();
+        // A replica that is being restored has nothing to compare with the archive.
+        let failure = failure.filter(|error| error.code != Code::Forming).cloned();
+        self.schedule.update(self.group.key, |scheduled| {
+            record(scheduled);
+            scheduled.timetable.on_ended(kind, failure, was_due.then_some(self.begun_ms), now_ms);
         });
+    }
+
+    /// Returns what [`ChainEvent::Ended`] says of the backup.
+    fn back_up_state(&self, damaged: Option<BackupChain>) -> Result<(String, u64, i64)> {
         let BackupSchedule { backups, completions, .. } = &*self.schedule;
-        self.group.reserve_continuation();
-        let group = self.group.clone();
-        let archive = self.archive.clone();
-        let mut call = Box::new(BackupCall::new(group, completions.clone(), archive, done));
-        call.set_scheduled(damaged);
-        backups.attempt(call);
+        let schedule = self.schedule.clone();
+        let key = self.group.key;
+        let on_begun = move |tip| schedule.update(key, |it| it.events.push(ChainEvent::Begun(tip)));
+        let backup = self.ask(|done| {
+            self.group.reserve_continuation();
+            let archive = self.archive.clone();
+            let mut call = BackupCall::new(self.group.clone(), completions.clone(), archive, done);
+            call.set_scheduled(damaged, Box::new(on_begun));
+            backups.attempt(Box::new(call));
+        })??;
+        Ok((backup.chain, backup.bytes, self.begun_ms))
+    }
+
+    /// `current` is the chain that the leader is adding to.
+    fn look(
+        &self,
+        current: Option<(BackupChain, Index, u64)>,
+        verifications: &mut Verifications,
+    ) -> Result<()> {
+        let keys = self.group.backup_keys();
+        let archive = Archive::new(&*self.archive).with_keys(&keys);
+        let log = self.applied_log()?;
+        let listing = archive.listing(self.group.options.group_id)?;
+        self.schedule.on_listed(listing.object_count());
+        let ahead = self.backup_ahead(archive, &listing, &log)?;
+        let newest = listing.newest_of(log.formation);
+        let mut sighting = self.sighting(newest);
+        if self.term.is_none() && !log.has_changed_after(sighting.index.max(FORMATION_INDEX))? {
+            sighting.covered_index = Some(log.applied_index.max(sighting.index));
+        }
+        self.schedule.update(self.group.key, |it| it.on_listed(self, sighting, ahead));
+        let formation = log.formation;
+        drop(log);
+        if let Some(newest) = newest {
+            // A member that lacks the key could neither continue the backups nor restore them.
+            archive.objects(newest.chain)?;
+        }
+        match current {
+            Some(current) => {
+                self.verify_and_retain(archive, listing, formation, current, verifications)
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn verify_and_retain(
+        &self,
+        archive: Archive,
+        listing: ArchiveListing,
+        formation: Uuid,
+        (chain, index, state_bytes): (BackupChain, Index, u64),
+        Verifications { cache, last }: &mut Verifications,
+    ) -> Result<()> {
+        let options = &self.group.options;
+        let is_newest = listing.newest_state().is_some_and(|state| state.chain == chain);
+        let newest = listing.paths().rfind(|path| path.chain == chain && path.index <= index);
+        let (Some(newest), true) = (newest, is_newest && listing.reaches(chain, index)) else {
+            if listing.newest_of(formation).is_none() {
+                let group = options.group_id;
+                tracing::warn!(group, "`backup_to` has lost the group's backups: is it mounted?");
+            }
+            self.schedule.update(self.group.key, |it| it.events.push(ChainEvent::Outdated));
+            return Ok(());
+        };
+        let proceed = || self.group.check_in_service();
+        let pause_ms = (IDLE_INTERVALS * options.backup_interval_ms as i64)
+            .max((state_bytes / VERIFIED_BYTES_PER_MS) as i64);
+        if last.is_none_or(|(last, at_ms)| last != chain || self.begun_ms >= at_ms + pause_ms) {
+            cache.expire(chain);
+            cache.verify(archive, &listing, newest, &proceed)?;
+            *last = Some((chain, self.begun_ms));
+        }
+        let retention = Retention {
+            backups: options.retained_backups,
+            days: options.retained_backup_days,
+            span_ms: options.backup_retention_ms,
+        };
+        retention.apply(archive, listing, newest, cache, &proceed)
+    }
+
+    /// Describes a backup with entries that a recovery has lost.
+    fn backup_ahead(
+        &self,
+        archive: Archive,
+        listing: &ArchiveListing,
+        log: &AppliedLog,
+    ) -> Result<Option<String>> {
+        for kept in log.membership.recovered_logs.iter().rev() {
+            let formation = Uuid::from_slice(&kept.formation).unwrap_or_default();
+            if let Some(backup) = archive.ahead_in(listing, formation, (kept.term, kept.index))? {
+                return Ok(Some(format!(
+                    "the recovery went on from index {}, but the archive has index {} in {}",
+                    kept.index, backup.index, backup.name
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn sighting(&self, newest: Option<BackupPath>) -> Sighting {
+        let Some(newest) = newest else { return Sighting::default() };
+        let now_seconds = self.schedule.backups.system.unix_seconds();
+        let age = now_seconds.checked_sub(newest.made_at_seconds).and_then(|it| it.try_into().ok());
+        let made_at_ms = age.map(|seconds: u32| self.schedule.now_ms() - i64::from(seconds) * 1000);
+        Sighting { index: newest.index, made_at_ms, covered_index: None }
+    }
+
+    /// **Errors**: `Forming` if the replica has no state; why the group is out of service.
+    pub(super) fn applied_log(&self) -> Result<AppliedLog> {
+        let key = self.group.key;
+        let log = self.ask(|done| {
+            // A closed node has put the group out of service.
+            let _ = self.schedule.backups.inbox.command(LoopCommand::ReadAppliedLog { key, done });
+        });
+        log?.ok_or_else(no_state)
+    }
+
+    /// Waits until another thread has called what `begin` gets.
+    fn ask<T: Send + 'static>(&self, begin: impl FnOnce(Box<dyn FnOnce(T) + Send>)) -> Result<T> {
+        let shared = Arc::new((Mutex::new(None), Signal::default()));
+        let of_answer = shared.clone();
+        begin(Box::new(move |answer| {
+            *of_answer.0.lock() = Some(answer);
+            of_answer.1.give();
+        }));
         loop {
-            backups.system.wait(&arrived, POLL_INTERVAL);
-            if let Some(result) = result.lock().take() {
-                return result;
+            self.schedule.backups.system.wait(&shared.1, POLL_INTERVAL);
+            if let Some(answer) = shared.0.lock().take() {
+                return Ok(answer);
             }
             self.group.check_in_service()?;
         }
-    }
-
-    /// Sets `good` even if the retention fails.
-    fn verify_and_retain(&mut self, good: &mut Option<GoodBackup>) -> Result<()> {
-        let unlisted = || Error::rejected(Code::NotFound, "the archive does not list the backup");
-        let newest = self.newest()?.ok_or_else(unlisted)?;
-        let archive = Archive::new(&*self.archive);
-        let proceed = || self.group.check_in_service();
-        self.archive_status.verifications.verify(archive, newest, &proceed)?;
-        *good = Some(GoodBackup { index: newest.index, current_at_ms: self.current_at_ms(newest) });
-        let options = &self.group.options;
-        let retention =
-            Retention { backups: options.retained_backups, days: options.retained_backup_days };
-        retention.apply(archive, newest, &mut self.archive_status.verifications, &proceed)
     }
 }

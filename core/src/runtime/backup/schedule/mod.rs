@@ -1,9 +1,9 @@
-//! Backs up the groups that have `backup_to`, and applies their retention.
+//! Backs up the groups that have `backup_to`, applies their retention, and watches their archive.
 //!
-//! The leader of a group runs its schedule. The event loop takes no part in it: a timer job,
-//! which runs only while there is such a group, starts the jobs that are due (`job.rs`), and
-//! publishes their outcome (`timetable.rs`). A new leader learns from the archive when the next
-//! backup is due.
+//! The leader of a group makes its backups, and every member looks whether they arrive. A timer
+//! job, which runs only while there is such a group, starts the jobs that are due (`job.rs`), and
+//! publishes their outcome (`timetable.rs`). A group's increments (`increments.rs`) run beside its
+//! other jobs, which may take hours.
 
 use std::collections::BTreeMap;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -12,24 +12,35 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::write::Backups;
+use crate::backup::BackupChain;
 use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
+use crate::replica::ReplicaEvent;
 use crate::runtime::calls::backup_call::BackupDone;
 use crate::runtime::calls::completions::Completions;
-use crate::runtime::calls::group_handle::GroupHandle;
+use crate::runtime::calls::group_handle::{BackupProgress, GroupHandle};
+use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::calls::GroupKey;
 use crate::runtime::snapshots::program_storage::ProgramStorage;
 use crate::runtime::supervisor::{Lane, POLL_INTERVAL, SCHEDULED_JOBS_MAX};
-use crate::types::error::Error;
+use crate::security::BackupKey;
+use crate::types::ids::{Index, FEATURE_LEVEL_INCREMENTS};
 use crate::types::storage::Storage;
-use job::{ArchiveStatus, ScheduledJob};
-use timetable::{GoodBackup, Timetable};
+use increments::{ChainEvent, ChainSummary, OpenChains};
+use job::{JobWork, ScheduledJob, Verifications};
+use timetable::{JobKind, Sighting, Timetable};
 
+mod increments;
 mod job;
 mod timetable;
 
-/// How many backups run at a time. Those whose archive hangs do not count.
-const BACKUPS_MAX: usize = 4;
+/// How many jobs of each [`JobKind`] run at a time. Those whose archive hangs do not count.
+const JOBS_MAX: [usize; 3] = [8, 4, 4];
+/// However many groups a node has, it takes one look in this time, and lists one name in each
+/// millisecond. The groups take turns.
+const LOOK_MS: i64 = 1000;
+/// It may save up this much of that time.
+const LOOKS_SAVED_MS: i64 = 16 * LOOK_MS;
 
 /// The schedules of a node's groups.
 pub struct BackupSchedule {
@@ -44,16 +55,29 @@ pub struct BackupSchedule {
 struct ScheduleState {
     groups: BTreeMap<GroupKey, Box<ScheduledGroup>>,
     has_timer: bool,
+    /// The time that the looks have used up, less [`LOOKS_SAVED_MS`].
+    looks_ms: i64,
 }
 
 struct ScheduledGroup {
     group: Arc<GroupHandle>,
     archive: Arc<ProgramStorage>,
     timetable: Timetable,
-    /// `None` while a job runs, which has them.
-    archive_status: Option<ArchiveStatus>,
-    /// Whether a backup was made by hand since the last job began.
-    has_manual_backup: bool,
+    /// `None` while an increment job has them.
+    chains: Option<Box<OpenChains>>,
+    summary: ChainSummary,
+    /// For the next increment job.
+    events: Vec<ChainEvent>,
+    /// The kind of the other job that runs.
+    running: Option<JobKind>,
+    verifications: Verifications,
+    /// The current chain, if a look has found damage in it.
+    damaged: Option<BackupChain>,
+    /// A chain has begun. Its look verifies it and expires others, and so waits for no turn.
+    has_new_chain: bool,
+    /// The archive needs the entries after this index, and what the replica was told of that.
+    archived_index: Index,
+    told_index: Index,
 }
 
 impl BackupSchedule {
@@ -87,8 +111,15 @@ impl BackupSchedule {
             group: group.clone(),
             archive,
             timetable: Timetable::new(interval_ms),
-            archive_status: Some(ArchiveStatus::default()),
-            has_manual_backup: false,
+            chains: Some(Box::default()),
+            summary: ChainSummary::default(),
+            events: Vec::new(),
+            running: None,
+            verifications: Verifications::default(),
+            damaged: None,
+            has_new_chain: false,
+            archived_index: 0,
+            told_index: 0,
         };
         state.groups.insert(group.key, Box::new(scheduled));
         let had_timer = std::mem::replace(&mut state.has_timer, true);
@@ -103,8 +134,7 @@ impl BackupSchedule {
         }
     }
 
-    /// Wraps the end of a backup by hand. If it goes to `backup_to` and this replica leads, the
-    /// schedule then verifies it, so that the status shows it.
+    /// Wraps the end of a backup by hand. If it goes to `backup_to`, the status then shows it.
     pub fn watch_manual(
         self: &Arc<Self>,
         group: &GroupHandle,
@@ -117,9 +147,17 @@ impl BackupSchedule {
         let schedule = self.clone();
         let key = group.key;
         Box::new(move |result| {
-            schedule.update(key, |scheduled| scheduled.has_manual_backup |= result.is_ok());
+            if result.is_ok() {
+                schedule.update(key, ScheduledGroup::on_outdated);
+            }
             done(result);
         })
+    }
+
+    /// Replaces the keys of a group. If the first one differs, a new chain begins.
+    pub fn set_keys(&self, group: &GroupHandle, keys: Vec<BackupKey>) {
+        group.set_backup_keys(keys);
+        self.update(group.key, ScheduledGroup::on_outdated);
     }
 
     /// Publishes the state of each schedule, and starts the jobs that are due. Returns whether any
@@ -130,62 +168,97 @@ impl BackupSchedule {
         let ended = state.groups.iter().filter(|(_, it)| it.group.has_ended());
         let ended: Vec<GroupKey> = ended.map(|(key, _)| *key).collect();
         let ended: Vec<_> = ended.iter().filter_map(|key| state.groups.remove(key)).collect();
-        for scheduled in state.groups.values_mut() {
-            let ScheduledGroup { group, archive, timetable, archive_status, .. } = &mut **scheduled;
-            timetable.set_term(group.leader_term(), now_ms);
-            let hang = archive.hang();
-            let hang = hang.as_ref().map(|call| (call.label(), call.idle()));
-            group.publish_backups(timetable.report(now_ms, archive_status.is_none(), hang));
+        let mut due = Vec::new();
+        let mut working = [0; 3];
+        let mut running = 0;
+        let mut commands = Vec::new();
+        for (key, scheduled) in &mut state.groups {
+            let progress = scheduled.group.backup_progress();
+            let hangs = progress.is_some_and(|it| scheduled.publish(it, now_ms, &mut commands));
+            let increment = scheduled.chains.is_none().then_some(JobKind::Increment);
+            for kind in increment.into_iter().chain(scheduled.running) {
+                running += 1;
+                working[kind as usize] += usize::from(!hangs);
+            }
+            if let (Some(progress), false) = (progress, hangs) {
+                let jobs = scheduled.due_jobs(progress).filter(|(due_ms, _)| *due_ms <= now_ms);
+                due.extend(jobs.map(|(due_ms, kind)| (kind, due_ms, *key)));
+            }
         }
-        let jobs = self.take_due_jobs(&mut state, now_ms);
+        due.sort();
+        let mut jobs = Vec::new();
+        for (kind, _, key) in due {
+            if running < SCHEDULED_JOBS_MAX && working[kind as usize] < JOBS_MAX[kind as usize] {
+                let job = self.begin(&mut state, key, kind, now_ms);
+                running += usize::from(job.is_some());
+                working[kind as usize] += usize::from(job.is_some());
+                jobs.extend(job);
+            }
+        }
         state.has_timer = !state.groups.is_empty();
         let has_timer = state.has_timer;
         drop(state);
         // Dropping an archive runs the program's code, whose panic must not stop the node.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(ended)));
-        for job in jobs {
-            self.backups.supervisor.run(Lane::Schedule, "a scheduled backup", move |_| job.run());
+        for command in commands {
+            // A closed node compacts nothing.
+            let _ = self.backups.inbox.command(command);
+        }
+        for (job, work) in jobs {
+            self.backups
+                .supervisor
+                .run(Lane::Schedule, "a scheduled backup", move |_| job.run(work));
         }
         has_timer
     }
 
-    fn take_due_jobs(
+    /// `None` if the job has to wait.
+    fn begin(
         self: &Arc<Self>,
         state: &mut ScheduleState,
+        key: GroupKey,
+        kind: JobKind,
         now_ms: i64,
-    ) -> Vec<ScheduledJob> {
-        let mut running = 0;
-        let mut working = 0;
-        let mut due = Vec::new();
-        for (key, scheduled) in &state.groups {
-            let is_running = scheduled.archive_status.is_none();
-            let hangs = scheduled.archive.hang();
-            running += usize::from(is_running);
-            working += usize::from(is_running && hangs.is_none());
-            if !is_running && hangs.is_none() && scheduled.group.check_in_service().is_ok() {
-                let due_ms = scheduled.timetable.due_ms();
-                due.extend(
-                    due_ms
-                        .filter(|it| *it <= now_ms || scheduled.has_manual_backup)
-                        .zip(Some(*key)),
-                );
+    ) -> Option<(ScheduledJob, JobWork)> {
+        let scheduled = state.groups.get_mut(&key)?;
+        let term = scheduled.timetable.term();
+        let work = match kind {
+            JobKind::Increment => JobWork::Increment {
+                chains: scheduled.chains.take()?,
+                events: std::mem::take(&mut scheduled.events),
+                is_due: scheduled.entries_due_ms().is_some_and(|due_ms| due_ms <= now_ms),
+            },
+            _ if scheduled.running.is_some() => return None,
+            JobKind::Full => JobWork::Full { damaged: scheduled.damaged },
+            JobKind::Look => {
+                if !std::mem::take(&mut scheduled.has_new_chain) {
+                    if state.looks_ms > now_ms + LOOKS_SAVED_MS {
+                        return None;
+                    }
+                    state.looks_ms = state.looks_ms.max(now_ms) + LOOK_MS;
+                }
+                let verifications = std::mem::take(&mut scheduled.verifications);
+                JobWork::Look { current: scheduled.summary.current, verifications }
             }
-        }
-        due.sort();
-        due.truncate(
-            BACKUPS_MAX.saturating_sub(working).min(SCHEDULED_JOBS_MAX.saturating_sub(running)),
-        );
-        let begin = |(_, key)| {
-            let scheduled = state.groups.get_mut(&key)?;
-            scheduled.has_manual_backup = false;
-            Some(ScheduledJob {
-                schedule: self.clone(),
-                group: scheduled.group.clone(),
-                archive: scheduled.archive.clone(),
-                archive_status: scheduled.archive_status.take()?,
-            })
         };
-        due.into_iter().filter_map(begin).collect()
+        if kind != JobKind::Increment {
+            scheduled.running = Some(kind);
+        }
+        scheduled.timetable.on_begun(kind, now_ms);
+        let job = ScheduledJob {
+            schedule: self.clone(),
+            group: scheduled.group.clone(),
+            archive: scheduled.archive.clone(),
+            term,
+            begun_ms: now_ms,
+        };
+        Some((job, work))
+    }
+
+    fn on_listed(&self, object_count: usize) {
+        let now_ms = self.now_ms();
+        let mut state = self.state.lock();
+        state.looks_ms = state.looks_ms.max(now_ms) + object_count as i64;
     }
 
     /// Records what a group's running job has learned.
@@ -195,21 +268,129 @@ impl BackupSchedule {
         }
     }
 
-    /// Records the end of a group's job.
-    fn finish(
-        &self,
-        key: GroupKey,
-        archive_status: ArchiveStatus,
-        good: Option<GoodBackup>,
-        failure: Option<Error>,
-    ) {
-        self.update(key, |scheduled| {
-            scheduled.archive_status = Some(archive_status);
-            scheduled.timetable.backed_up(good, failure, self.now_ms());
-        });
-    }
-
     fn now_ms(&self) -> i64 {
         self.backups.system.now().saturating_duration_since(self.epoch).as_millis() as i64
+    }
+}
+
+impl ScheduledGroup {
+    /// Publishes its report, and tells its replica what the archive needs. Returns whether the
+    /// archive hangs.
+    fn publish(
+        &mut self,
+        progress: BackupProgress,
+        now_ms: i64,
+        commands: &mut Vec<LoopCommand>,
+    ) -> bool {
+        self.timetable.observe(progress, now_ms);
+        if !self.timetable.keeps_track() {
+            self.summary = ChainSummary::default();
+            self.damaged = None;
+        }
+        if self.timetable.term().is_none() {
+            self.events.clear();
+        }
+        let hang = self.archive.hang();
+        let hang = hang.as_ref().map(|call| (call.label(), call.idle()));
+        self.group.publish_backups(self.timetable.report(now_ms, hang));
+        let works = hang.is_none() && self.timetable.is_archive_working();
+        let index = if works { self.archived_index } else { Index::MAX };
+        // The event wakes the group, so it waits until it allows a compaction.
+        if index < self.told_index || index.min(progress.snapshot_index) > self.told_index {
+            self.told_index = index;
+            let event = ReplicaEvent::Archived { index };
+            commands.push(LoopCommand::Event { key: self.group.key, event });
+        }
+        hang.is_some()
+    }
+
+    /// The jobs that it needs, each with the time from which it is due.
+    fn due_jobs(&self, progress: BackupProgress) -> impl Iterator<Item = (i64, JobKind)> {
+        let timetable = &self.timetable;
+        let increment_ms = match (timetable.term(), &self.chains) {
+            (None, _) | (_, None) => None,
+            (term, Some(chains)) if !chains.are_known(term) || !self.events.is_empty() => {
+                Some(timetable.retry_ms(JobKind::Increment))
+            }
+            _ => self.entries_due_ms(),
+        };
+        // A group that a catalog has just created has yet to reach its level. If that takes too
+        // long, the attempt fails, and says why.
+        let may_encrypt = || {
+            progress.feature_level >= FEATURE_LEVEL_INCREMENTS.into()
+                || self.group.backup_keys().is_empty()
+                || timetable.is_overdue(None)
+        };
+        let needs_full = self.summary.needs_full || self.damaged.is_some();
+        let is_full_due = needs_full && self.events.is_empty() && may_encrypt();
+        let full_ms = is_full_due.then(|| timetable.full_due_ms());
+        let is_resuming = timetable.term().is_some() && !timetable.keeps_track();
+        let look_ms = (!is_resuming).then(|| timetable.look_due_ms());
+        let times = [increment_ms, full_ms, look_ms].into_iter();
+        let kinds = [JobKind::Increment, JobKind::Full, JobKind::Look];
+        times.zip(kinds).filter_map(|(due_ms, kind)| Some((due_ms?, kind)))
+    }
+
+    fn entries_due_ms(&self) -> Option<i64> {
+        self.timetable.increment_due_ms().filter(|_due| self.summary.is_open)
+    }
+
+    fn on_outdated(&mut self) {
+        self.events.push(ChainEvent::Outdated);
+        if self.timetable.term().is_none() {
+            self.timetable.look_soon();
+        }
+    }
+
+    fn on_entries_added(
+        &mut self,
+        job: &ScheduledJob,
+        chains: Box<OpenChains>,
+        sighting: Option<Sighting>,
+    ) {
+        if job.term == self.timetable.term() {
+            let chain_of = |summary: ChainSummary| summary.current.map(|(chain, ..)| chain);
+            let before = std::mem::replace(&mut self.summary, chains.summary());
+            let current = chain_of(self.summary);
+            self.damaged.take_if(|damaged| Some(*damaged) != current);
+            if current.is_some() && current != chain_of(before) {
+                self.has_new_chain = self.timetable.keeps_track();
+                self.timetable.look_soon();
+            }
+            if current.is_some() && !self.summary.needs_full && self.damaged.is_none() {
+                self.timetable.forget_full_failures();
+            }
+            if let Some(sighting) = sighting {
+                self.timetable.on_sighting(sighting, job.begun_ms);
+            }
+            if chains.are_known(job.term) {
+                self.archived_index = chains.archived_index();
+            }
+        }
+        self.chains = Some(chains);
+    }
+
+    fn on_full_ended(&mut self, written: Option<(String, u64, i64)>) {
+        self.running = None;
+        if written.is_some() {
+            self.summary.needs_full = false;
+            self.damaged = None;
+        }
+        self.events.push(ChainEvent::Ended(written));
+    }
+
+    /// A look has listed the archive. A leader knows better from its increments.
+    fn on_listed(&mut self, job: &ScheduledJob, sighting: Sighting, ahead: Option<String>) {
+        self.timetable.set_ahead(ahead);
+        if job.term.is_none() && self.timetable.term().is_none() {
+            self.timetable.on_sighting(sighting, job.begun_ms);
+            self.archived_index = sighting.index;
+        }
+    }
+
+    fn on_looked(&mut self, verifications: Verifications, damaged: Option<BackupChain>) {
+        self.running = None;
+        self.verifications = verifications;
+        self.damaged = damaged;
     }
 }

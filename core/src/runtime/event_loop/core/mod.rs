@@ -478,6 +478,10 @@ impl EventLoop {
                 self.execute_effects();
                 self.node.backups().clone().on_read(&mut self.groups, call);
             }
+            LoopCommand::ReadAppliedLog { key, done } => {
+                self.execute_effects();
+                done(self.groups.get(key).and_then(|hosted| hosted.replica()?.applied_log()));
+            }
             LoopCommand::SaveState { key, saving } => {
                 self.execute_effects();
                 transfer::begin_save(self.node.transfers(), &mut self.groups, key, saving);

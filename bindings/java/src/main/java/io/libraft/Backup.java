@@ -7,17 +7,20 @@ import java.util.Arrays;
 import java.util.UUID;
 
 /**
- * A backup of a group.
+ * A backup of a group. If it is encrypted and was listed without its key, only the fields
+ * that its name reveals are set.
  *
  * @param groupId The group's id.
  * @param index The index of the last entry that the state includes.
  * @param term The term of that entry.
  * @param data The {@code data} with which a catalog has created the group.
- * @param bytes The length of the state in bytes.
- * @param writtenBytes Bytes of the state that were written because its chain did not have
- *     them yet. 0 if nothing was applied since an earlier backup; {@code backup} then
+ * @param bytes The length of the state in bytes, as of the full backup of its chain.
+ * @param writtenBytes The bytes of the state or the entries that were written for it, after
+ *     compression. 0 if nothing was applied since an earlier backup; {@code backup} then
  *     returns that backup.
- * @param name Identifies the backup in its archive.
+ * @param name Identifies the backup in its archive. Wherever a name is taken, {@code
+ *     FOLDER@INDEX} means the state after that entry. The folder is a group's id, or any
+ *     longer part of a name.
  * @param chain The folder of its chain: a full backup and its increments, which are removed
  *     together.
  * @param cluster The name of the cluster.

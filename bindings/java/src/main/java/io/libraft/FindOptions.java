@@ -29,4 +29,28 @@ public final class FindOptions extends Options {
         set("verify", verify);
         return this;
     }
+
+    /**
+     * Finds the state after this entry instead, in the newest formation that has it, even of a
+     * deleted group. Fails with {@link ErrorCode#NOT_FOUND} if there is none. 0 means no such
+     * entry.
+     *
+     * @param index the value
+     * @return this
+     */
+    public FindOptions index(long index) {
+        set("index", index);
+        return this;
+    }
+
+    /**
+     * The group's option of this name.
+     *
+     * @param backupKey the value
+     * @return this
+     */
+    public FindOptions backupKey(String backupKey) {
+        set("backupKey", backupKey);
+        return this;
+    }
 }

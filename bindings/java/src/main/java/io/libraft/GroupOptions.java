@@ -346,10 +346,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * The leader backs up the group to this archive every {@code backupInterval}, and verifies
-     * each backup. Give all members the same archive, and the same options for it. Several
-     * groups of a cluster may share an archive. It is a path, s3://bucket/prefix, or a storage
-     * of your own.
+     * The leader backs up the group to this archive every {@code backupInterval}, and every
+     * member reports whether the backups arrive there. Give all members the same archive, and
+     * the same options for it. Several groups of a cluster may share an archive. It is a path,
+     * s3://bucket/prefix, or a storage of your own.
      *
      * <p>A new group does not form while the archive has backups of it, or cannot be read. It
      * waits for {@code raftctl restore} or {@code raftctl start-empty}.
@@ -363,10 +363,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * The leader backs up the group to this archive every {@code backupInterval}, and verifies
-     * each backup. Give all members the same archive, and the same options for it. Several
-     * groups of a cluster may share an archive. It is a path, s3://bucket/prefix, or a storage
-     * of your own.
+     * The leader backs up the group to this archive every {@code backupInterval}, and every
+     * member reports whether the backups arrive there. Give all members the same archive, and
+     * the same options for it. Several groups of a cluster may share an archive. It is a path,
+     * s3://bucket/prefix, or a storage of your own.
      *
      * <p>A new group does not form while the archive has backups of it, or cannot be read. It
      * waits for {@code raftctl restore} or {@code raftctl start-empty}.
@@ -380,10 +380,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * How often the group is backed up to {@code backupTo}. Nothing is added while the state
-     * does not change.
+     * How often the entries that were applied since the last backup are added to {@code
+     * backupTo}. If all disks are lost, so are the writes of about this long.
      *
-     * @param backupInterval By default 60 min; from 1 ms to 365 days.
+     * @param backupInterval By default 1 min; from 1 ms to 365 days.
      * @return this
      */
     public GroupOptions backupInterval(Duration backupInterval) {
@@ -392,10 +392,11 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * At least this many of the newest backups stay in {@code backupTo}. Older ones are removed
-     * once a newer backup has been verified, unless {@code retainedBackupDays} keeps them or a
-     * backup that stays builds on them. Backups from before a restore, a recovery or a deletion
-     * of the group are never removed. If both options are 0, all backups stay.
+     * At least this many of the newest backups stay in {@code backupTo}, full ones and
+     * increments alike. A chain is removed when a later one has been verified, and neither this
+     * option nor {@code retainedBackupDays} nor {@code backupRetention} keeps any of its
+     * backups. If all three are 0, all chains stay. So do those from before a restore, a
+     * recovery or a deletion.
      *
      * @param retainedBackups By default 0; from 0 to 100,000.
      * @return this
@@ -414,6 +415,30 @@ public final class GroupOptions extends Options {
      */
     public GroupOptions retainedBackupDays(long retainedBackupDays) {
         set("retainedBackupDays", retainedBackupDays);
+        return this;
+    }
+
+    /**
+     * The group stays restorable to any point within this time before its newest backup.
+     *
+     * @param backupRetention By default 0.
+     * @return this
+     */
+    public GroupOptions backupRetention(Duration backupRetention) {
+        set("backupRetention", backupRetention);
+        return this;
+    }
+
+    /**
+     * Encrypts and authenticates the group's backups. {@code raftctl backup-key} generates a
+     * key. Older keys may follow it, separated by spaces, and serve only for reading. Without
+     * the key, no backup can be restored.
+     *
+     * @param backupKey the value
+     * @return this
+     */
+    public GroupOptions backupKey(String backupKey) {
+        set("backupKey", backupKey);
         return this;
     }
 }

@@ -49,14 +49,13 @@ import java.util.UUID;
  * @param pendingChange A human-readable description of the membership changes that were
  *     requested on this node or initiated by it, and of what they are waiting for. Empty if
  *     there are none. Only a leader has any.
- * @param backupIndex The index of the newest backup in {@code backupTo} that was verified.
- *     Only the leader knows it; on other members it is 0.
- * @param backupAge How long ago a verified backup in {@code backupTo} was last known to
- *     hold the current state, in milliseconds. It stays low while the group is idle. If no
- *     backup is known, this is the time since the member became the leader. Only the leader
- *     knows it; on other members it is 0.
- * @param backupFailure Why the last scheduled backup failed, if it did. It is retried. Only
- *     the leader knows it.
+ * @param backupIndex The index of the newest backup that this member has seen in its {@code
+ *     backupTo}; 0 if there is none.
+ * @param backupAge For how long that backup has lacked a change of the state, in
+ *     milliseconds. It is 0 while the group is idle. A member that does not lead reports
+ *     this as of its last look.
+ * @param backupFailure Why the last scheduled backup or look at {@code backupTo} failed, if
+ *     it did. It is retried.
  * @param hasPredecessor Whether this formation began with a restore, a recovery, or {@code
  *     raftctl start-empty} outside a catalog. An earlier formation may then have
  *     acknowledged entries that this one lacks. False until the replica knows its members.

@@ -342,9 +342,9 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * Compresses the snapshots that this node stores or sends, and its backups, with Zstandard.
-     * Every node reads both forms, so you may change this at any start, node by node. What is
-     * already stored stays as it is.
+     * Compresses the snapshots that this node stores or sends, with Zstandard. Every node reads
+     * both forms, so you may change this at any start, node by node. What is already stored
+     * stays as it is. Backups are compressed without it.
      *
      * @param snapshotCompression By default false.
      * @return this

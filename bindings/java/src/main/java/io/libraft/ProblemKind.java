@@ -44,6 +44,10 @@ public enum ProblemKind {
     BACKUPS_FAIL(209),
     /** A member has no room for the snapshot that it needs from this node. */
     SNAPSHOT_REFUSED(210),
+    /** The state has changed, but this member's {@code backupTo} has no recent backup of it. */
+    BACKUP_OVERDUE(211),
+    /** A backup has entries that a recovery of the group has lost. */
+    BACKUP_AHEAD(212),
     /** The replica is out of service. */
     GROUP_FAILED(301),
     /** This replica was removed from the group. */

@@ -1,0 +1,173 @@
+//! Stores and reads the manifests and the blocks of chains, which may be encrypted.
+
+use super::listing::ArchiveListing;
+use super::names::{ArchiveObject, BackupChain, BackupPath};
+use super::{Archive, BackupManifest, Proceed};
+use crate::os::memory::Buffer;
+use crate::security::BackupKey;
+use crate::snapshot::block::BlockHash;
+use crate::snapshot::compression::unpack;
+use crate::snapshot::Block;
+use crate::types::error::{Code, Error, Result};
+use crate::types::storage::Storage;
+
+/// The objects of one chain. It exists only if the chain's key was given.
+#[derive(Clone, Copy)]
+pub(crate) struct ChainObjects<'a> {
+    archive: Archive<'a>,
+    storage: &'a dyn Storage,
+    chain: BackupChain,
+    key: Option<&'a BackupKey>,
+}
+
+impl<'a> ChainObjects<'a> {
+    /// **Errors**: `InvalidArgument` if the chain needs a key that is not among `keys`.
+    pub(super) fn new(
+        archive: Archive<'a>,
+        storage: &'a dyn Storage,
+        keys: &'a [BackupKey],
+        chain: BackupChain,
+    ) -> Result<ChainObjects<'a>> {
+        let key = keys.iter().find(|key| Some(key.id()) == chain.key_id);
+        let (Some(key_id), None) = (chain.key_id, key) else {
+            return Ok(ChainObjects { archive, storage, chain, key });
+        };
+        let given = Vec::from_iter(keys.iter().map(|key| format!("{:08x}", key.id())));
+        let given = if given.is_empty() { "no key".to_string() } else { given.join(", ") };
+        let message = format!(
+            "the chain {chain} is encrypted with the key {key_id:08x}, but `backup_key` has {given}"
+        );
+        Err(Error::rejected(Code::InvalidArgument, message))
+    }
+
+    /// What stands for a block's hash in its name.
+    pub(super) fn block_name(&self, hash: &BlockHash) -> BlockHash {
+        self.key.map_or(*hash, |key| BlockHash(key.keyed_name(&hash.0)))
+    }
+
+    pub(super) fn has_blocks(&self, listing: &ArchiveListing, manifest: &BackupManifest) -> bool {
+        let mut names = manifest.stored_blocks().iter().map(|it| self.block_name(&it.hash));
+        names.all(|name| listing.has_block(self.chain, &name))
+    }
+
+    /// `object` is the block, or its compressed form.
+    pub(super) fn put_block(&self, hash: &BlockHash, object: &[u8]) -> Result<()> {
+        self.put(ArchiveObject::Block(self.chain, self.block_name(hash)), object)
+    }
+
+    pub(super) fn put_manifest(&self, manifest: &BackupManifest) -> Result<()> {
+        self.put(ArchiveObject::Manifest(manifest.path), &manifest.encode())
+    }
+
+    pub(super) fn remove_manifest(&self, path: BackupPath) -> Result<()> {
+        self.storage.remove(&ArchiveObject::Manifest(path).name())?;
+        self.sync()
+    }
+
+    fn put(&self, object: ArchiveObject, content: &[u8]) -> Result<()> {
+        let name = object.name();
+        let mut sealed = Buffer::default();
+        if let Some(key) = self.key {
+            sealed.grow_to(content.len() + BackupKey::OVERHEAD_BYTES);
+            key.seal(&name, content, &mut sealed)?;
+        }
+        let put = self.storage.put(&name, if self.key.is_some() { &sealed } else { content });
+        put.map_err(|error| not_written(&self.storage.display(&name), error))
+    }
+
+    pub(super) fn sync(&self) -> Result<()> {
+        self.storage.sync().map_err(|error| not_written("the archive was not synced", error))
+    }
+
+    /// **Errors**: `NotFound`; `Corrupted`; `NewerFormat`.
+    pub(crate) fn manifest(&self, path: BackupPath) -> Result<BackupManifest> {
+        let name = ArchiveObject::Manifest(path).name();
+        let mut content = Vec::new();
+        if !self.get(&name, &mut content)? {
+            return Err(super::point::not_found(&path.to_string()));
+        }
+        BackupManifest::decode(&content, path, &self.archive.display(&name))
+    }
+
+    /// Reads a block of a backup into `content`, and verifies its hash.
+    pub(crate) fn read_block(
+        &self,
+        manifest: &BackupManifest,
+        block: &Block,
+        content: &mut Buffer,
+    ) -> Result<()> {
+        if manifest.inline_block.is_empty() {
+            return self.read_stored_block(block, content);
+        }
+        content.reset(manifest.inline_block.len());
+        content.extend_from_slice(&manifest.inline_block);
+        self.unpack(&ArchiveObject::Manifest(manifest.path).name(), block, content)
+    }
+
+    pub(super) fn read_stored_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
+        let name = ArchiveObject::Block(self.chain, self.block_name(&block.hash)).name();
+        content.reset(block.bytes as usize + BackupKey::OVERHEAD_BYTES);
+        if !self.get(&name, content)? {
+            return Err(self.lost(&name, "is missing"));
+        }
+        self.unpack(&name, block, content)
+    }
+
+    fn unpack(&self, name: &str, block: &Block, content: &mut Buffer) -> Result<()> {
+        if !unpack(content, &block.hash, block.bytes) {
+            return Err(self.lost(name, "is damaged: its content does not match its hash"));
+        }
+        if content.len() != block.bytes as usize {
+            return Err(self.lost(name, "is intact, but the manifest gives it another length"));
+        }
+        Ok(())
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
+        if !self.storage.get(name, content)? {
+            return Ok(false);
+        }
+        if self.key.is_some_and(|key| !key.open(name, content)) {
+            return Err(self.lost(name, "is damaged, changed or swapped: it is not authentic"));
+        }
+        Ok(true)
+    }
+
+    /// Reads a manifest and its blocks. A read that indicates damage is repeated once, since the
+    /// read itself may have been at fault.
+    pub(super) fn verify(&self, path: BackupPath, proceed: Proceed) -> Result<()> {
+        let manifest = twice(|| self.manifest(path))?;
+        let mut content = Buffer::default();
+        for block in manifest.snapshot.blocks.iter() {
+            proceed()?;
+            twice(|| self.read_block(&manifest, block, &mut content))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn lost(&self, name: &str, what: &str) -> Error {
+        let name = self.archive.display(name);
+        Error::rejected(
+            Code::Corrupted,
+            format!("{name} {what}. The backups that need it are lost"),
+        )
+    }
+}
+
+/// Whether a failed read may be the fault of that one object, such as a bad sector.
+pub(super) fn is_damage(error: &Error) -> bool {
+    matches!(error.code, Code::Corrupted | Code::Io)
+}
+
+fn twice<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
+    read().or_else(|error| if is_damage(&error) { read() } else { Err(error) })
+}
+
+/// Adds the consequence and the remedy to an error from the archive.
+fn not_written(what: &str, error: Error) -> Error {
+    let message = format!(
+        "{what}: {}. There is no new backup; the next one resumes from what the archive has now",
+        error.message
+    );
+    Error { message, ..error }
+}
