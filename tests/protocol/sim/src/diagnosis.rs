@@ -1,7 +1,7 @@
 //! Compares the health that nodes report with the ground truth.
 
 use libraft::internals::ids::GroupId;
-use libraft::{Code, GroupStatus, MemberRole, Role};
+use libraft::{Code, GroupStatus, MemberRole, Problem, ProblemKind, Role};
 
 use crate::event::{Time, SECOND};
 use crate::observation::{Judge, Violation};
@@ -134,7 +134,8 @@ impl World {
                     }
                     None => self.misreport_of_healthy_node(node.index, &status, faults),
                 }?;
-                Some(format!("node {} of group {group_id} {what}: {faults:?}", node.index + 1))
+                let node = node.index + 1;
+                Some(format!("node {node} of group {group_id} {what}: {faults:?}, {status:?}"))
             })
         })
     }
@@ -195,11 +196,27 @@ impl World {
             Some("counts on a voter that stores nothing")
         } else if status.can_stop && votes && spare == 0 {
             Some("says that the group goes on without it")
-        } else if !status.healthy && !faults.has_silent_storages {
+        } else if !status.healthy
+            && !faults.has_silent_storages
+            && !self.blames_full_disk(node, status, faults)
+        {
             Some("says that it is not healthy")
         } else {
             None
         }
+    }
+
+    /// Whether the only problem of a replica is that a member, whose disk is indeed full, refuses
+    /// its snapshot.
+    fn blames_full_disk(&self, node: usize, status: &GroupStatus, faults: &FaultSet) -> bool {
+        let health = self.nodes[node].running.as_ref().and_then(|it| it.node.health().ok());
+        let mut problems = health.map(|health| health.problems).unwrap_or_default();
+        problems.retain(|problem| problem.group_id == Some(status.group_id));
+        let is_true = |problem: &Problem| {
+            let fault = problem.node_id.and_then(|node_id| faults.fault(node_id as usize - 1));
+            problem.kind == ProblemKind::SnapshotRefused && fault == Some(PersistentFault::FullDisk)
+        };
+        !problems.is_empty() && problems.iter().all(is_true)
     }
 
     /// How many voters beyond a majority can still store entries.
