@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use libraft::internals::ids::Index;
 use libraft::machine::MachineKind;
 
 use crate::event::{Time, MS};
@@ -93,6 +94,8 @@ pub struct MachineShape {
     pub varies: bool,
     /// A state that is streamed begins with this much filler: see `large_state.rs`.
     pub filler_mib: u64,
+    /// The index to which the group was restored. Entries up to it are replayed from a backup.
+    pub restored_index: Index,
 }
 
 impl MachineShape {
@@ -101,6 +104,7 @@ impl MachineShape {
         let kind = *random.pick(&kinds).unwrap_or(&MachineKind::InMemory);
         let quick = random.once_in(2);
         let padding = random.skewed(1, 200_000) as usize;
-        MachineShape { kind, quick, padding, varies: random.once_in(4), filler_mib: 0 }
+        let varies = random.once_in(4);
+        MachineShape { kind, quick, padding, varies, filler_mib: 0, restored_index: 0 }
     }
 }

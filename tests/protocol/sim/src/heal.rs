@@ -81,6 +81,7 @@ impl World {
         self.restart_all();
         self.wait_for(&|world| world.not_restarted(last_run), judge);
         self.wait_until_all_serve(judge);
+        self.restore_healed_groups(judge);
         self.abandon_leases(judge);
         if self.is_crowded() {
             return self.fill_logs(judge);
@@ -210,6 +211,7 @@ impl World {
     fn end_faults(&mut self) {
         self.healed_at = Some(self.now());
         self.are_repairs_paused = false;
+        self.archive.heal();
         {
             let mut core = self.hub.core();
             core.net.heal(Time::MAX);

@@ -1,5 +1,6 @@
 //! Clusters of production nodes in worlds made from seeds: see `docs/internals/simulator.md`.
 
+mod backups;
 mod behaviour;
 mod budget;
 mod catalog;

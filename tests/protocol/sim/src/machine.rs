@@ -14,9 +14,11 @@ use libraft::machine::{
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::Caller;
+use crate::event::MS;
 use crate::hub::NodeRun;
 use crate::large_state::{check_filler, write_filler};
 use crate::linked_files::{as_folder, LinkedFiles};
+use crate::moments::Moment;
 use crate::observation::{Observation, Violation};
 use crate::random::Random;
 use crate::registers::{Payload, Registers};
@@ -136,6 +138,18 @@ impl RegisterMachine {
             Some(delay) => self.run.later(delay, send),
             None => send(),
         }
+    }
+
+    /// Answers late, so that a crash can come between the replay of a backup and its end.
+    fn answer_replay<T: Send + 'static>(&self, reply: Reply<T>, results: T) {
+        if !self.run.is_over() {
+            self.run.hub.core().reach(Moment::Replay, self.run.node);
+        }
+        let activity = self.activity.clone();
+        self.run.later(5 * MS, move || {
+            lock(&activity).unanswered = None;
+            reply.send(Ok(results));
+        });
     }
 
     /// A query overlaps no request that changes the state, and never sees half a state.
@@ -341,7 +355,8 @@ impl RegisterMachine {
         let Apply { entries, reply } = request;
         let poison = entries.iter().find(|entry| Payload::is_poison(&entry.data));
         if let Some(poison) = poison {
-            if !self.behaviour.applies_poison {
+            // The operator restores beyond the poison only with programs that can apply it.
+            if !self.behaviour.applies_poison && poison.index > self.shape.restored_index {
                 self.run.hub.core().poisoned.insert((self.group_id, poison.index));
                 return self.answer(reply, Err(MachineError::new(POISONED)));
             }
@@ -355,6 +370,9 @@ impl RegisterMachine {
         }
         if self.is_on_disk() {
             self.store.put(self.registers());
+        }
+        if entries.iter().any(|entry| entry.index <= self.shape.restored_index) {
+            return self.answer_replay(reply, results.into_iter().map(Ok).collect());
         }
         if self.behaviour.calls_back(&self.run) {
             self.caller.call_back(&self.run, self.group_id);

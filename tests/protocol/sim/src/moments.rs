@@ -54,6 +54,7 @@ moments! {
     Start => "while the catalog starts a replica",
     Eviction => "while the log of a replica is deleted",
     Deletion => "while the state of a replica is deleted",
+    Replay => "while a backup is replayed",
 }
 
 /// Few worlds reach these states, so every world targets them each time. They last only while the
@@ -77,12 +78,22 @@ pub struct Aim {
 
 impl Aim {
     pub fn drawn(random: &mut Random) -> Aim {
-        let all =
-            Vec::from_iter(Moment::ALL.iter().copied().filter(|it| !OF_CATALOGS.contains(it)));
+        let is_common =
+            |moment: &Moment| !OF_CATALOGS.contains(moment) && *moment != Moment::Replay;
+        let all = Vec::from_iter(Moment::ALL.iter().copied().filter(is_common));
         let count = random.below(all.len() as u64) as usize;
         let moments = random.sample(all, count).into_iter().chain(RARE);
         let moments = moments.map(|moment| (moment, 0));
         Aim { moments: moments.collect(), rest_max: random.between(2_000, 16_000) * MS }
+    }
+
+    /// Only worlds that restore backups reach this state.
+    pub fn add_replays(&mut self) {
+        self.moments.insert(Moment::Replay, 0);
+    }
+
+    pub fn only_replays() -> Aim {
+        Aim { moments: BTreeMap::from([(Moment::Replay, 0)]), rest_max: 2_000 * MS }
     }
 
     pub fn add_those_of_catalogs(&mut self) {
@@ -161,6 +172,9 @@ impl Core {
 impl World {
     /// A fault or an action hits a node in a short-lived state, or one of its peers.
     pub fn strike(&mut self, moment: Moment, node: usize) {
+        if moment == Moment::Replay {
+            return self.interrupt_replay(node);
+        }
         // The catalog may decide otherwise while a node carries out what it has decided.
         if self.ledger.is_some() && self.random.once_in(3) {
             let action = self.swarm.pick(Family::Catalog, &mut self.random);
@@ -187,6 +201,16 @@ impl World {
             Family::Action if self.ledger.is_some() => self.act_on_catalog(fault, node),
             Family::Action => self.act(fault, group, node),
             _ => self.begin_fault(fault, node),
+        }
+    }
+
+    /// A crash leaves a state that is between a full backup and the point of the restore.
+    fn interrupt_replay(&mut self, node: usize) {
+        let power = self.random.once_in(2);
+        if self.swarm.allows(if power { Fault::PowerCut } else { Fault::Kill }) {
+            self.hub.count(Moment::Replay.counters()[1]);
+            let lasts = self.random.skewed(10, 2_000) * MS;
+            self.down(node, power, lasts);
         }
     }
 

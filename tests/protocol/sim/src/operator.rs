@@ -15,7 +15,7 @@ mod repairs;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use libraft::internals::ids::{GroupId, Term, Uuid};
-use libraft::{Backup, Group, GroupStatus, Member, Role};
+use libraft::{Group, GroupStatus, Member, Role};
 
 pub use directories::DetachedVolume;
 pub use programs::is_poison;
@@ -37,7 +37,6 @@ pub struct Notes {
     changing: Vec<NodeRun>,
     /// A change was refused because the founder runs with a list of only itself.
     founder_refuses: bool,
-    backups: Vec<Backup>,
     has_poison: bool,
     /// The formations that skip the poisoned entry.
     skipping: Vec<Uuid>,
@@ -69,6 +68,12 @@ impl World {
         self.require_timeouts();
         if group == 0 && !self.are_repairs_paused {
             self.continue_recovery();
+        }
+        if group == 0
+            && self.is_healed()
+            && (self.has_archive() || self.groups[0].beginning.is_some())
+        {
+            self.repair_archive();
         }
         if self.ledger.is_some() {
             return self.operate_catalog();
@@ -130,6 +135,9 @@ impl World {
             Fault::Restore if is_due && self.has_backup(group) => {
                 let overlooks_once_in = self.random.below(4);
                 self.restore(overlooks_once_in);
+            }
+            Fault::Backup if self.groups[group].beginning.is_some() && !is_due => {
+                self.fail_archive()
             }
             Fault::Backup | Fault::Restore => self.back_up(group, node),
             Fault::Upgrade => self.install_other_program(node),

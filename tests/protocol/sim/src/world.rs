@@ -83,6 +83,7 @@ pub struct Plan {
     /// The initial members whose programs no longer pass the list.
     pub without_list: BTreeSet<usize>,
     /// The programs pass `backup_to`, and the operator answers them with this backup, or with none.
+    /// A catalog's group has one only if it was created from that backup.
     pub beginning: Option<Option<String>>,
     pub shape: MachineShape,
     pub created_at: Time,
@@ -205,6 +206,9 @@ impl World {
                 world.swarm.add(Fault::Restore);
             }
         }
+        if settings.state_mib == 0 && settings.seed <= CATALOG_SEEDS {
+            world.give_schedules(&mut Random::new(settings.seed ^ 0xbac));
+        }
         world.begin(random.between(2, 6) as usize);
         world
     }
@@ -305,7 +309,7 @@ impl World {
             Event::FollowUp(_) if self.is_healed() => {}
             Event::FollowUp(follow_up) => self.follow_up(follow_up),
             Event::NextFault => self.next_fault(),
-            Event::Strike { .. } if self.is_healed() => {}
+            Event::Strike { moment, .. } if self.is_healed() && moment != Moment::Replay => {}
             Event::Strike { moment, node } => self.strike(moment, node),
             Event::NextStorageFault => self.next_storage_fault(),
             Event::FaultEnd(end) => self.end_fault(end),
@@ -410,7 +414,7 @@ impl World {
         if plan.beginning.is_some() {
             let archive = CalledStore { store: self.archive.clone(), run: running.run.clone() };
             options.backup_to = Some(Arc::new(archive));
-            // The operator may choose any backup that it has made.
+            // Only `backup_retention_ms` removes chains, if it is set.
             options.retained_backups = 0;
             options.retained_backup_days = 0;
         }

@@ -39,6 +39,7 @@ const PER_OUTLIVING_WORLD: u64 = 50;
 const MINIMUMS: &[(&str, u64)] = &[
     ("addresses of moved nodes set", 250),
     ("addresses set", 330),
+    ("archives that fail", 2_400),
     ("backups", 1_200),
     ("barriers", 790_000),
     ("batches", 44_000),
@@ -77,6 +78,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("groups stopped", 23_000),
     ("groups with one voter", 140),
     ("handshakes refused", 110_000),
+    ("healed clusters restored", 700),
     ("healthy nodes examined", 72_000),
     ("in a joint configuration", 38_000),
     ("joint configurations", 33_000),
@@ -124,6 +126,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("partitions", 2_500),
     ("pauses", 3_200),
     ("pending callbacks", 4_400),
+    ("points chosen", 1_700),
     ("power cuts", 1_700),
     ("re-entrant calls", 1_300),
     ("reads", 120_000),
@@ -152,6 +155,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("struck during a campaign", 1_000),
     ("struck during a transfer of leadership", 160),
     ("struck in a joint configuration", 1_100),
+    ("struck while a backup is replayed", 300),
     ("struck while a change is not committed", 1_200),
     ("struck while a group forms", 2_000),
     ("struck while a member lacks its state", 180),
@@ -168,6 +172,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("voters demoted", 160),
     ("voters exchanged", 120),
     ("waits", 710),
+    ("while a backup is replayed", 2_800),
     ("while a change is not committed", 69_000),
     ("while a group forms", 700_000),
     ("while a member lacks its state", 1_000),
@@ -177,6 +182,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("while a snapshot is restored", 8_400),
     ("while an offered state waits", 70),
     ("wiped", 6_300),
+    ("worlds with scheduled backups", 500),
     ("worlds with storages of the program", 250),
     ("write errors ordered", 1_600),
 ];
@@ -212,6 +218,7 @@ const STORE_MINIMUMS: &[(&str, u64)] = &[
     ("store: transactions", 28_000),
     ("store: watches with events", 8_200),
     ("store: watches without events", 4_400),
+    ("while a backup is replayed", 800),
 ];
 
 /// The same for the catalog worlds.
@@ -247,6 +254,7 @@ const CATALOG_MINIMUMS: &[(&str, u64)] = &[
     ("struck while the log of a replica is deleted", 140),
     ("struck while the state of a replica is deleted", 150),
     ("swaps applied", 60_000),
+    ("while a backup is replayed", 200),
     ("wiped", 300),
 ];
 

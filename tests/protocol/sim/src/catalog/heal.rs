@@ -17,7 +17,6 @@ use crate::world::World;
 impl World {
     /// Every group must settle and serve, and every node must hold exactly its own groups.
     pub fn heal_catalog(&mut self, judge: &mut dyn Judge) {
-        self.archive.heal();
         // A restart makes a node look at all its groups again, which hides one that it has missed.
         // But only a restart ends a call that a storage never answers.
         let is_waiting = |node: &Node| node.storage.as_ref().is_some_and(|it| !it.is_idle());

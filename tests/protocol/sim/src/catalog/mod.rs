@@ -22,6 +22,7 @@ use libraft::internals::log::{Lsn, Record, RecoveredGroup};
 use libraft::internals::replica::{is_tombstone, undeleted_state};
 use libraft::{Catalog, Code, GroupOptions};
 
+use crate::backups::draw_schedule;
 use crate::client::{Running as RunningGroup, Target};
 use crate::event::{Event, RunId, MS, SECOND};
 use crate::hub::NodeRun;
@@ -29,6 +30,7 @@ use crate::machine::lock;
 use crate::moments::Moment;
 use crate::node::HostedGroup;
 use crate::observation::{log_with_only, Observation, Place, Violation};
+use crate::random::Random;
 use crate::settings::{Family, Fault};
 use crate::world::{Plan, World};
 pub use operator::FollowUp;
@@ -217,6 +219,9 @@ impl World {
         options.standby_after_ms = 0;
         // With a long log, a restart replays evictions that are over.
         options.snapshot_entries = if random.once_in(3) { 10 } else { 300 };
+        if has_archive {
+            draw_schedule(options, &mut Random::new(random.clone().next()));
+        }
         self.groups = vec![plan];
 
         let actions = Fault::of(Family::Action).into_iter().filter(|it| !ACTIONS.contains(it));
@@ -243,6 +248,7 @@ impl World {
         self.swarm.idle_max = self.swarm.idle_max.min(SECOND);
         if self.swarm.has(Fault::Aim) {
             self.hub.core().aim.add_those_of_catalogs();
+            self.hub.core().aim.add_replays();
         }
         // The checks do not see the catalog's state, so they cannot tell that a new voter has it.
         for node_id in 1..=nodes as u64 {

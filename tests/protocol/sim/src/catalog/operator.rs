@@ -192,6 +192,10 @@ impl World {
     /// recovered.
     fn repair_lost_groups(&mut self, desk: &Desk) {
         let listed = desk.ledger.open().listed.clone().unwrap_or_default();
+        for group in listed.iter().filter(|it| !it.lost && self.has_lost_its_backup(it)) {
+            self.hub.count("catalog: clones of expired backups deleted");
+            desk.delete(group.group_id);
+        }
         if self.lost.is_empty() && !listed.iter().any(|it| it.lost) || self.are_repairs_paused {
             return;
         }
@@ -360,6 +364,8 @@ impl World {
             let source = &self.groups[alias_in(&from.data) as usize - 1];
             plan.options.machine_version = source.options.machine_version;
             plan.shape = source.shape.clone();
+            plan.shape.restored_index = from.index;
+            plan.beginning = Some(Some(from.name.clone()));
             spec.backup = from.name.clone();
             let backup = Some((from.formation, from.index));
             self.hub.observe(move |see| see(&Observation::FormsAnew { group_id: alias, backup }));

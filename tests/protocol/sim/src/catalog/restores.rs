@@ -7,10 +7,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use libraft::backup::Archive;
 use libraft::catalog::{BackupSelection, CatalogGroup, CatalogRequest, GroupSpec, RestoreAction};
 use libraft::internals::ids::GroupId;
-use libraft::{Backup, Code, GroupOptions, Storage};
+use libraft::{Backup, Code, GroupOptions, ProblemKind, Storage};
 
 use super::operator::Desk;
 use super::{alias_in, alias_of, Deletion, CATALOG, IDS};
@@ -21,7 +20,7 @@ use crate::observation::{Judge, Observation, Violation};
 use crate::world::World;
 
 impl World {
-    pub(super) fn has_archive(&self) -> bool {
+    pub fn has_archive(&self) -> bool {
         self.ledger.as_ref().is_some_and(|ledger| ledger.open().has_archive)
     }
 
@@ -29,23 +28,28 @@ impl World {
     pub(super) fn with_archive(&self, options: GroupOptions, run: &NodeRun) -> GroupOptions {
         let archive = CalledStore { store: self.archive.clone(), run: run.clone() };
         let backup_to = self.has_archive().then(|| Arc::new(archive) as Arc<dyn Storage>);
-        GroupOptions { backup_to, backup_interval_ms: 3_000, retained_backups: 3, ..options }
+        GroupOptions { backup_to, retained_backups: 3, ..options }
     }
 
-    pub(super) fn fail_archive(&mut self) {
-        let lasts = self.swarm.lasts(&mut self.random);
-        self.archive.fail_until(self.now() + lasts);
-    }
-
-    /// Creates a group from any backup, also one of a deleted group or one that is about to go.
+    /// Creates a group from any point, also one of a deleted group or one that is about to go.
     pub(super) fn clone_group(&mut self, desk: &Desk, id: GroupId) {
         let of = IDS[self.random.below(IDS.len() as u64) as usize];
-        let backups = Archive::new(&self.archive).backups_of(of).unwrap_or_default();
-        let backups: Vec<Backup> = backups.into_iter().flatten().collect();
-        let Some(backup) = self.random.pick(&backups) else { return };
+        let Some(backup) = self.any_point(of) else { return };
         let members = self.drawn_members().into_iter().map(|node| node as u64 + 1);
-        let spec = self.enlist(desk, GroupSpec::new(id, members), Some(backup));
+        let spec = self.enlist(desk, GroupSpec::new(id, members), Some(&backup));
         desk.settle("catalog: groups cloned", desk.catalog.create_group(spec), |_| true);
+    }
+
+    /// Whether the retention has removed the backup of a clone before enough founders had it, and
+    /// one of them says so.
+    pub(super) fn has_lost_its_backup(&self, group: &CatalogGroup) -> bool {
+        let alias = alias_of(group);
+        let Some(Some(name)) = &self.groups[alias as usize - 1].beginning else { return false };
+        let mut problems =
+            (0..self.nodes.len()).filter_map(|node| self.status_on(node, alias)?.warning?.problem);
+        problems.any(|problem| problem.kind == ProblemKind::BackupUnavailable)
+            && self.led(alias as usize - 1).is_none()
+            && self.read_archive(|archive| archive.describe(name)).is_err()
     }
 
     /// Like `raftctl restore --all`, but it may break off, and its plan may be long out of date.
@@ -99,6 +103,12 @@ impl World {
     /// Ends a healed world, whose groups have settled: they must outlast the loss of all disks.
     pub(super) fn lose_all_and_restore(&mut self, judge: &mut dyn Judge) {
         self.wait_for(&|world| world.not_archived(), judge);
+        let listed = self.ledger.as_ref().and_then(|ledger| ledger.open().listed.clone());
+        for listed in listed.unwrap_or_default() {
+            let group = alias_of(&listed) as usize - 1;
+            let state = self.registers_of(group);
+            self.wait_for(&|world| world.lacks_backup(group, listed.group_id, &state), judge);
+        }
         let wanted = self.listed_ids().unwrap_or_default();
         self.lose_all_disks();
         self.wait_for(&|world| world.listed_ids().is_none().then(|| "no catalog".into()), judge);
@@ -162,7 +172,7 @@ impl World {
         let listed = self.ledger.as_ref()?.open().listed.clone().unwrap_or_default();
         IDS.into_iter().find_map(|id| {
             let wanted = listed.iter().find(|group| group.group_id == id).map(alias_of);
-            let newest = Archive::new(&self.archive).newest(id, None);
+            let newest = self.read_archive(|archive| archive.newest(id, None));
             let newest = newest.map(|backup| backup.map(|it| alias_in(&it.data)));
             let is_right = newest.as_ref().is_ok_and(|newest| *newest == wanted)
                 || wanted.is_none() && self.was_recovered();

@@ -108,6 +108,14 @@ impl Entries {
         }
     }
 
+    /// An entry that was applied is no longer loose, even if no other node ever holds it.
+    pub fn keep(&mut self, at: Position) {
+        let all = self.known.get_mut(at.index as usize).into_iter().flatten();
+        for known in all.filter(|known| known.term == at.term) {
+            known.loose_at = None;
+        }
+    }
+
     /// A copy without the entries after an index.
     pub fn until(&self, index: Index) -> Entries {
         Entries { known: self.known.iter().take(index as usize + 1).cloned().collect() }

@@ -155,6 +155,11 @@ impl Logs {
         self.entries.insert(history, entries);
     }
 
+    /// A restore may replay this entry long after all logs have dropped it.
+    pub fn applied(&mut self, history: History, at: Position) {
+        self.entries.entry(history).or_default().keep(at);
+    }
+
     /// Called when the operator has edited the log of a stopped node. `held` is the
     /// group's log afterwards.
     pub fn rewritten(&mut self, place: Place, group_id: GroupId, held: Option<&Held>) {

@@ -24,6 +24,8 @@ pub struct Machines {
     reached: BTreeMap<(Place, History), Index>,
     /// The content hashes of the states saved at each index.
     saves: BTreeMap<(History, Index), BTreeSet<String>>,
+    /// The index to which a history was restored from a backup.
+    points: BTreeMap<History, Index>,
 }
 
 /// The reference state machine, which keeps up with the most advanced replica.
@@ -106,6 +108,32 @@ impl Machines {
         let saves = self.saves.range((parent, 0)..=(parent, kept));
         let saves: Vec<_> = saves.map(|((_, at), saved)| ((history, *at), saved.clone())).collect();
         self.saves.extend(saves);
+    }
+
+    /// Records that a history begins with a backup at this index.
+    pub fn begins_at(&mut self, history: History, point: Index) {
+        self.points.insert(history, point);
+    }
+
+    /// A replica that says that it has reached the point of its restore has replayed all entries up
+    /// to there. The other rules have compared its state after each of them.
+    pub fn require_replayed(
+        &self,
+        place: Place,
+        history: History,
+        applied_index: Index,
+        known: (&Logs, &Commits),
+    ) -> Verdict {
+        let Some(&point) = self.points.get(&history).filter(|point| **point <= applied_index)
+        else {
+            return Ok(());
+        };
+        let applied = self.running.get(&(place, history)).map_or(0, |machine| machine.applied);
+        lacking(history, applied, point, known).map_or(Ok(()), |at| {
+            broken("restore", || {
+                format!("{place:?} has restored group {history} to {point}, and lacks {at:?}")
+            })
+        })
     }
 
     /// Records that this place already has the initial state of a history.
@@ -220,7 +248,12 @@ impl Machines {
             });
         }
         let machine = self.running.entry((place, history)).or_default();
-        if machine.is_used && applied < machine.applied {
+        // A replay that has failed begins again with the full backup.
+        let point = self.points.get(&history).copied();
+        let unrestored = logs.current(place, history).and_then(|log| log.unrestored);
+        let is_replayed = point.is_some() && unrestored.map(|(_, index)| index) == point;
+        let may_go_back = is_replayed && Some(machine.applied) <= point;
+        if machine.is_used && applied < machine.applied && !may_go_back {
             return broken("snapshot", || {
                 format!(
                     "{place:?} goes back to {applied} of group {history}, and was at {}",
@@ -237,8 +270,8 @@ impl Machines {
             // arrived, which is restored next.
             return Ok(());
         }
-        let unrestored = logs.current(place, history).and_then(|log| log.unrestored);
-        let Some((_, index)) = unrestored else { return Ok(()) };
+        // `require_replayed` checks the entries that follow a full backup.
+        let (Some((_, index)), false) = (unrestored, is_replayed) else { return Ok(()) };
         match lacking(history, applied, index, (logs, commits)) {
             None => Ok(()),
             Some(at) => {

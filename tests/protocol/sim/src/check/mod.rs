@@ -182,6 +182,7 @@ impl Checks {
                 self.logs.branch(parent, history, index);
                 self.commits.branch(parent, history, index);
                 self.branch(parent, history, index);
+                self.machines.begins_at(history, index);
             }
             self.commits.form(history, at.index, voters);
         }
@@ -236,6 +237,7 @@ impl Checks {
                 let known = (&self.logs, &self.commits);
                 let is_first =
                     self.machines.applied(place, history, entry, (result, hash), known)?;
+                self.logs.applied(history, Position { index: entry.index, term: entry.term });
                 // The commands of a store have rules of their own.
                 if is_first && Command::decode(&entry.data).is_err() {
                     self.calls.took_effect(history, entry, result, now)
@@ -349,6 +351,10 @@ impl Judge for Checks {
                 self.pauses.status(*place, status)?;
                 self.transfers.applied(*place, *group_id, status.applied_index);
                 self.commits.status(*place, history, status, voters, &self.logs)?;
+                if status.ready {
+                    let known = (&self.logs, &self.commits);
+                    self.machines.require_replayed(*place, history, status.applied_index, known)?;
+                }
                 self.elections.status(*place, history, status, &self.logs, &self.commits)
             }
             Observation::ConfirmsRead { place, group_id, term, to, context } => {

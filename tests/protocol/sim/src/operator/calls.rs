@@ -244,13 +244,8 @@ impl World {
     pub(super) fn back_up(&self, group: usize, node: usize) {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let archive = Arc::new(CalledStore { store: self.archive.clone(), run: asked.run.clone() });
-        let notes = self.groups[group].notes.clone();
-        let run = asked.run.clone();
         let make = |group: &Group, finish: Finish| {
             let done = move |result: libraft::Result<libraft::backup::Backup>| {
-                if let (Ok(backup), false) = (&result, run.is_over()) {
-                    notes.open().backups.push(backup.clone());
-                }
                 finish(
                     result.map(|made| Completion { index: made.index, ..Completion::default() }),
                 );
@@ -289,7 +284,8 @@ impl World {
     }
 
     pub(super) fn has_backup(&self, group: usize) -> bool {
-        !self.groups[group].notes.open().backups.is_empty()
+        let group_id = self.groups[group].options.group_id;
+        self.read_archive(|archive| archive.has_backups(group_id)).unwrap_or(false)
     }
 
     /// Checks that every call completes within its timeout.

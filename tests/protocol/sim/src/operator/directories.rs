@@ -31,7 +31,7 @@ pub struct DetachedVolume {
 
 impl World {
     /// Ends the process of a node, if it runs, for at most a few seconds.
-    pub(super) fn halt(&mut self, node: usize) {
+    pub fn halt(&mut self, node: usize) {
         let power = self.random.once_in(4);
         let lasts = self.random.skewed(100, 4_000) * MS;
         self.crash(node, power, lasts);

@@ -3,7 +3,7 @@
 
 use libraft::internals::error::Code;
 use libraft::internals::ids::Index;
-use libraft::Group;
+use libraft::{Backup, Group};
 
 use crate::client::Call;
 use crate::event::MS;
@@ -40,16 +40,27 @@ impl World {
         }
     }
 
-    /// Empties the nodes, and starts them with `backup_to`, which stays configured. A group without
-    /// a backup that the operator knows of begins empty. Once in `overlooks_once_in` times the
-    /// operator overlooks a node, which keeps running the old groups.
+    /// Restores each group to any point that the archive has.
     pub(super) fn restore(&mut self, overlooks_once_in: u64) {
+        // A node that still runs could remove the chosen chain.
+        for node in 0..self.nodes.len() {
+            self.halt(node);
+        }
+        let removes_chains = self.groups[0].options.backup_retention_ms > 0;
+        let points = (1..=self.groups.len() as u64).map(|id| self.any_point(id)).collect();
+        self.restore_to(points, if removes_chains { 0 } else { overlooks_once_in });
+    }
+
+    /// Empties the nodes, and starts them with `backup_to`, which stays configured. A group without
+    /// a point begins empty. Once in `overlooks_once_in` times the operator overlooks a node, which
+    /// keeps running the old groups.
+    pub fn restore_to(&mut self, points: Vec<Option<Backup>>, overlooks_once_in: u64) {
         self.hub.count("clusters restored");
         self.abandon_recovery();
         let now = self.now();
-        for plan in self.groups.iter_mut().filter(|plan| plan.created_at <= now) {
-            let backups = plan.notes.open().backups.clone();
-            let backup = self.random.pick(&backups);
+        let plans = self.groups.iter_mut().zip(points);
+        for (plan, backup) in plans.filter(|(plan, _)| plan.created_at <= now) {
+            plan.shape.restored_index = backup.as_ref().map_or(0, |it| it.index);
             plan.beginning = Some(backup.as_ref().map(|it| it.name.clone()));
             let backup = backup.map(|it| (it.formation, it.index));
             plan.may_form = true;

@@ -524,6 +524,8 @@ pub const TABLE: &[Row] = &[
     row(Bug::ApplyARetryWhoseKeyHasExpired, &[worlds(200)]),
     row(Bug::ForgetTheKeysSinceTheSnapshot, &[worlds(200)]),
     row(Bug::RestoreABackupWithoutItsKeys, &[worlds(200)]),
+    row(Bug::ContinueAChainAfterASkip, &[worlds(200)]),
+    row(Bug::RestoreBeyondThePoint, &[worlds(200)]),
     row(Bug::QueryWithoutAReadIndex, &[worlds(40)]),
     row(Bug::ApplyBesideAQuery, &[worlds(200)]),
     row(Bug::ReadARangeWithoutAReadIndex, &[store_worlds(40)]),
