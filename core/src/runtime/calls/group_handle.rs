@@ -504,7 +504,7 @@ impl GroupHandle {
             leading_term: status.leading_term,
             applied_index: status.applied_index,
             snapshot_index: status.snapshot_index,
-            feature_level: status.feature_level.into(),
+            feature_level: status.feature_level,
         })
     }
 

@@ -479,7 +479,9 @@ fn announced_files_need_room_only_for_what_an_interrupted_transfer_has_not_left(
         interrupt(&store, 1, &state.stream[..330_000]);
         disk.set_capacity(Some(disk.used_bytes() + room_bytes));
         let point = SnapshotPoint { membership: on_disk(2).to_bytes(), ..point() };
-        let checked = store.begin_received(point).unwrap().check_room(&size);
+        let mut builder = store.begin_received(point).unwrap();
+        builder.keep_files();
+        let checked = builder.check_room(&size);
         assert_eq!(checked.err().map(|error| error.code), (!fits).then_some(Code::NoSpace));
     }
 }
