@@ -938,8 +938,8 @@ typedef struct libraft_find_options {
   // Also reads the whole backup, and verifies the hash of each block.
   int32_t verify;
   int32_t reserved0;
-  // Finds the state after this entry instead, in the newest formation that has it, even of a
-  // deleted group. Fails with LIBRAFT_ERR_NOT_FOUND if there is none. 0 means no such entry.
+  // Finds the state after this entry instead, in the newest formation, even of a deleted group.
+  // Fails with LIBRAFT_ERR_NOT_FOUND if that lacks it. 0 means no such entry.
   uint64_t index;
   // The group's option of this name.
   const char *backup_key;

@@ -195,8 +195,8 @@ fn back_up(session: &ControlSession, request: ControlRequest) -> libraft::Result
 }
 
 fn describe(Backup { group_id, index, bytes, written_bytes, .. }: &Backup) -> String {
-    let state = size(*bytes);
+    let full = size(*bytes);
     let new = size(*written_bytes);
     let what = format!("the state of group {group_id} at index {index}");
-    format!("{what} is backed up: {state}, of which {new} were new")
+    format!("{what} is backed up: {new} were written, and its full backup has {full}")
 }

@@ -189,7 +189,7 @@ fn list(target: &ArchiveTarget, all: bool) -> CliResult<()> {
         println!("{}", backups.iter().map(json_of).collect::<Value>());
         return Ok(());
     }
-    let names = ["GROUP", "MADE (UTC)", "INDEX", "STATE", "WRITTEN", "CLUSTER", "NAME"];
+    let names = ["GROUP", "MADE (UTC)", "INDEX", "FULL SIZE", "WRITTEN", "CLUSTER", "NAME"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
     rows.extend(backups.iter().flatten().map(|it| {
         let index = it.index.to_string();
@@ -205,7 +205,7 @@ fn list(target: &ArchiveTarget, all: bool) -> CliResult<()> {
 }
 
 fn print_spans(spans: &[libraft::Result<BackupSpan>]) {
-    let names = ["GROUP", "FROM (UTC)", "TO (UTC)", "INDEXES", "STATE", "CLUSTER", "NAME"];
+    let names = ["GROUP", "FROM (UTC)", "TO (UTC)", "INDEXES", "FULL SIZE", "CLUSTER", "NAME"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
     rows.extend(spans.iter().flatten().map(|BackupSpan { first, last, .. }| {
         let [from, to] = [first, last].map(|backup| utc(backup.made_at_seconds));
@@ -284,7 +284,13 @@ fn verify(target: &ArchiveTarget) -> CliResult<()> {
         }
     }
     if !target.json && damage.iter().any(|error| error.code == Code::Corrupted) {
-        println!("Remove no chain until a later one is intact: its other backups may be usable.");
+        println!(
+            "A damaged chain's other backups may be usable. Once a later chain is intact, move it \
+             out of the archive, or remove it."
+        );
+    }
+    if !target.json && damage.iter().any(|error| error.code == Code::InvalidArgument) {
+        println!("Give all keys, old and new, with --backup-key-file or LIBRAFT_BACKUP_KEY.");
     }
     match damage.len() {
         0 => Ok(()),

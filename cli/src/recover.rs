@@ -185,6 +185,7 @@ fn compare_with_backups(plan: &Plan, losses: &Losses) -> CliResult<String> {
         let mut formations = archive.formations(group_id)?.into_iter();
         let Some((_, last)) = formations.rfind(|(_, it)| it.generation == decision.generation)
         else {
+            lines.push(format!("! group {group_id}: the archive has no backup of it."));
             continue;
         };
         lines.extend(archive.ahead_of(group_id, last.formation, last_entry)?.map(|backup| {

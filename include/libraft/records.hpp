@@ -445,8 +445,8 @@ struct FindOptions {
   std::uint64_t before_seconds{};
   /// Also reads the whole backup, and verifies the hash of each block.
   bool verify{};
-  /// Finds the state after this entry instead, in the newest formation that has it, even of a
-  /// deleted group. Fails with Code::not_found if there is none. 0 means no such entry.
+  /// Finds the state after this entry instead, in the newest formation, even of a deleted group.
+  /// Fails with Code::not_found if that lacks it. 0 means no such entry.
   std::uint64_t index{};
   /// The group's option of this name.
   std::string backup_key{};

@@ -288,7 +288,7 @@ impl RestorePlan {
 
     fn describe(&self, say: impl Fn(&str)) {
         if !self.due.is_empty() {
-            let header = ["GROUP", "BACKUP (UTC)", "AGE", "INDEX", "SIZE", "VOTERS", "DATA"];
+            let header = ["GROUP", "BACKUP (UTC)", "AGE", "INDEX", "FULL SIZE", "VOTERS", "DATA"];
             let mut rows = vec![header.map(str::to_string).to_vec()];
             rows.extend(self.due.iter().map(DueRestore::row));
             say(&table(&rows));

@@ -26,12 +26,12 @@ pub struct RestoreArguments {
     /// The name of the backup; by default the newest
     #[arg(long, value_name = "NAME")]
     pub backup: Option<String>,
-    /// Use the newest backup up to this time, in UTC: "2027-01-31 23:59:59"
+    /// Use the newest backup up to the end of this second, in UTC: "2027-01-31 23:59:59"
     #[arg(long, value_name = "TIME", value_parser = parse_utc, conflicts_with = "backup")]
     pub before: Option<u64>,
-    /// Stop after the entry with this index, in the newest formation that has it
+    /// Stop after the entry with this index
     ///
-    /// That may be of a deleted group. With --backup, only its chain counts.
+    /// It is of the newest formation, which may be of a deleted group, or of the chain of --backup.
     #[arg(long, value_name = "INDEX", conflicts_with = "before")]
     pub index: Option<u64>,
     /// Do not ask for confirmation
@@ -62,8 +62,11 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
         ControlRequest::Restorable { group_id, backup: name_in(group_id), before_seconds: *before };
     let backup = ask(&target.via, find)?;
     let name = text(&backup["name"]);
-    explain(target.json, &format!("Group {group_id} will begin with {name}:"));
-    explain(target.json, &format!("{}. Whatever was written later is lost.", describe(&backup)));
+    explain(target.json, &format!("Group {group_id} will begin with {name}."));
+    explain(
+        target.json,
+        &format!("It has {}. Whatever was written later is lost.", describe(&backup)),
+    );
     if let Some(warning) = passed_over(target, &backup) {
         explain(target.json, &warning);
     }
@@ -137,5 +140,5 @@ fn describe(backup: &Value) -> String {
     let age = age_of(made_at);
     let size = size(number(&backup["bytes"]));
     let index = &backup["index"];
-    format!("{size} at index {index}, made {} UTC, {age} ago", utc(made_at))
+    format!("index {index}, made {} UTC, {age} ago, on a full backup of {size}", utc(made_at))
 }

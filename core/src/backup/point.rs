@@ -36,7 +36,8 @@ impl<'a> RestorePoint<'a> {
         let chain = chain_with(&listing, folder, index).ok_or_else(|| {
             let folder = printable(folder, NAME_BYTES_MAX);
             let message = format!(
-                "no backup in '{folder}' has entry {index}: `raftctl backups list` shows the spans"
+                "the newest formation in '{folder}' has no backup with entry {index}: `raftctl \
+                 backups list` shows the spans, and their names choose another formation"
             );
             Error::rejected(Code::NotFound, message)
         })?;
@@ -132,19 +133,19 @@ impl<'a> RestorePoint<'a> {
     }
 }
 
-/// The newest formation in a folder whose backups span `index`, and the chain of it that comes
-/// closest. A gap in that formation must not lead to an older one.
+/// The chain that comes closest to `index` in the newest formation of a folder, if its backups span
+/// that. An older formation has other entries at the same indexes, so it must be named.
 fn chain_with(listing: &ArchiveListing, folder: &str, index: Index) -> Option<BackupChain> {
     let folder = BackupPath::parse(folder).map_or(folder.to_string(), |it| it.chain.to_string());
     let folder = format!("{}/", folder.trim_end_matches('/'));
     let mut chains = Vec::from_iter(listing.chains());
     chains.retain(|chain| format!("{chain}/").starts_with(&folder));
-    chains.chunk_by(|a, b| a.formation == b.formation).rev().find_map(|chains| {
-        let is_later = |path: BackupPath| path.index >= index && chains.contains(&path.chain);
-        let end = |chain: &BackupChain| Some(listing.steps(*chain, index).last()?.index.min(index));
-        let (_, chain) = chains.iter().filter_map(|chain| Some((end(chain)?, *chain))).max()?;
-        listing.paths().rev().any(is_later).then_some(chain)
-    })
+    let formation = listing.paths().rfind(|path| chains.contains(&path.chain))?.chain.formation;
+    chains.retain(|chain| chain.formation == formation);
+    let is_later = |path: BackupPath| path.index >= index && chains.contains(&path.chain);
+    let end = |chain: &BackupChain| Some(listing.steps(*chain, index).last()?.index.min(index));
+    let (_, chain) = chains.iter().filter_map(|chain| Some((end(chain)?, *chain))).max()?;
+    listing.paths().rev().any(is_later).then_some(chain)
 }
 
 /// The backup that an increment would be if it ended at `index`.

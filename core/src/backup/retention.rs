@@ -20,6 +20,8 @@ pub(crate) struct Retention {
     pub(crate) backups: u64,
     pub(crate) days: u64,
     pub(crate) span_ms: u64,
+    /// Whether the first backup stays too. It tells a restore where the formation began.
+    pub(crate) keeps_first: bool,
 }
 
 /// Whether backups were intact when they were last read.
@@ -115,7 +117,7 @@ impl Retention {
         verifications: &mut VerificationCache,
         proceed: Proceed,
     ) -> Result<()> {
-        if self == Retention::default() {
+        if self.backups == 0 && self.days == 0 && self.span_ms == 0 {
             verifications.keep_only(|chain| chain == newest.chain);
             return Ok(());
         }
@@ -161,13 +163,13 @@ impl Retention {
     /// The backups to keep among `paths`, which are ordered. Times count only from the newest, and
     /// which days are the most recent follows from the order. So age alone removes nothing.
     fn kept(self, paths: &[BackupPath]) -> BTreeSet<BackupPath> {
-        let mut kept = BTreeSet::new();
+        let mut kept = BTreeSet::from_iter(self.span(paths).iter().copied());
+        if self.keeps_first {
+            kept.extend(paths.first());
+        }
         let mut indexes = BTreeSet::new();
         let mut days = BTreeSet::new();
         let mut next_day = None;
-        let newest_seconds = paths.last().map_or(0, |newest| newest.made_at_seconds);
-        let start_seconds = newest_seconds.saturating_sub(self.span_ms.div_ceil(1000));
-        let mut is_in_span = self.span_ms > 0;
         for path in paths.iter().rev() {
             let is_recent = indexes.insert(path.index) && indexes.len() as u64 <= self.backups;
             let day = path.made_at_seconds / DAY_SECONDS;
@@ -175,12 +177,22 @@ impl Retention {
             let ends_day = next_day.replace(day) != Some(day);
             days.insert(day);
             // The day of the newest backup is not over, and does not count.
-            if is_recent || is_in_span || ends_day && days.len() as u64 <= self.days + 1 {
+            if is_recent || ends_day && days.len() as u64 <= self.days + 1 {
                 kept.insert(*path);
             }
-            // The first one from before the span has the state at its start.
-            is_in_span &= path.made_at_seconds >= start_seconds;
         }
         kept
+    }
+
+    /// Those within `span_ms`, and the one before, which has the state at its start. Some that a
+    /// wrong clock has dated earlier do not end it.
+    fn span(self, paths: &[BackupPath]) -> &[BackupPath] {
+        let (Some(newest), true) = (paths.last(), self.span_ms > 0) else { return &[] };
+        let start_seconds = newest.made_at_seconds.saturating_sub(self.span_ms.div_ceil(1000));
+        let seconds = start_seconds..=newest.made_at_seconds;
+        let first = paths.iter().take_while(|path| !seconds.contains(&path.made_at_seconds));
+        let earlier = &paths[..first.count()];
+        let before = earlier.iter().rposition(|path| path.made_at_seconds < start_seconds);
+        &paths[before.unwrap_or(0)..]
     }
 }

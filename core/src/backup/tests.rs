@@ -90,7 +90,7 @@ impl Source {
     }
 
     fn retain(&self, backups: u64, days: u64) -> Result<()> {
-        self.apply(Retention { backups, days, span_ms: 0 })
+        self.apply(Retention { backups, days, ..Retention::default() })
     }
 
     fn apply(&self, retention: Retention) -> Result<()> {
@@ -419,6 +419,26 @@ fn a_span_of_time_keeps_the_chain_that_covers_its_start() {
             .unwrap();
         assert_eq!(source.indexes(), kept, "{span_days} days");
     }
+}
+
+#[test]
+fn a_clock_that_was_wrong_for_a_while_neither_ends_the_span_nor_extends_it() {
+    for (days, kept) in [
+        ([90, 91, 99, 105, 106, 80, 107], &[3, 4, 5, 6, 7][..]),
+        ([90, 91, 99, 105, 106, 107, 80], &[1, 2, 3, 4, 5, 6, 7]),
+        ([900, 91, 99, 105, 106, 107, 107], &[3, 4, 5, 6, 7]),
+    ] {
+        let (source, _) = made_on(&days);
+        source.apply(Retention { span_ms: 3 * 86_400_000, ..Retention::default() }).unwrap();
+        assert_eq!(source.indexes(), kept, "{days:?}");
+    }
+}
+
+#[test]
+fn the_first_chain_of_a_formation_can_outlast_the_retention() {
+    let (source, _) = made_on(&[100; 5]);
+    source.apply(Retention { backups: 1, keeps_first: true, ..Retention::default() }).unwrap();
+    assert_eq!(source.indexes(), [1, 2, 5]);
 }
 
 fn retained(backups: u64, kept_days: u64, days: &[u64]) -> Vec<Index> {

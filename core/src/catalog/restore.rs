@@ -162,7 +162,7 @@ impl Agent {
         }
         let message = format!(
             "it is being restored from {begun}. To use another backup, run `raftctl delete-group \
-             {group_id}`, and name that with `raftctl restore --group {group_id} --backup`"
+             {group_id}`, and then `raftctl restore --group {group_id}` with --backup or --index"
         );
         Err(Error::rejected(Code::GroupExists, message))
     }

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use bytes::Bytes;
 use libraft::backup::Archive;
@@ -212,7 +213,8 @@ fn increments_go_on_while_a_full_backup_is_written_and_every_index_stays_restora
     let files = open_archive(&folder.node(9));
     let gate = Arc::new(Mutex::new(()));
     let waiting = Arc::new(AtomicUsize::new(0));
-    let (of_gate, of_waiting) = (gate.clone(), waiting.clone());
+    let of_gate = gate.clone();
+    let of_waiting = waiting.clone();
     let archive = hooked(&files, move |method, name| {
         if method == "put" && is_block(name) {
             of_waiting.fetch_add(1, SeqCst);
@@ -241,14 +243,88 @@ fn increments_go_on_while_a_full_backup_is_written_and_every_index_stays_restora
 }
 
 #[test]
+fn backups_by_hand_of_a_busy_group_leave_no_index_out() {
+    let folder = Folder::new();
+    let archive = open_archive(&folder.node(9));
+    let options = |it| GroupOptions { retained_backups: 0, ..scheduled(&archive, RARELY_MS, it) };
+    let member = alone(&folder, options);
+    let group = &member.group;
+    eventually("the first backup", || (status(group).backup_index > 0).then_some(()));
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_over.load(SeqCst) {
+                propose_many(group, "load", 8);
+            }
+        });
+        let backups = scope.spawn(|| {
+            for round in 0..3 {
+                propose(group, &outweighing(2 * round + 1)).unwrap();
+                let index = back_up(group, &archive).unwrap().index;
+                eventually("the schedule", || (status(group).backup_index >= index).then_some(()));
+            }
+        });
+        let result = backups.join();
+        is_over.store(true, SeqCst);
+        result.unwrap();
+    });
+    let spans = Archive::new(&*archive).spans(None).unwrap();
+    let spans = Vec::from_iter(spans.iter().flatten().map(|it| (it.first.index, it.last.index)));
+    assert!(spans.len() >= 4 && spans.windows(2).all(|two| two[1].0 <= two[0].1), "{spans:?}");
+}
+
+#[test]
+fn a_slow_listing_stops_no_increments() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    let gate = Arc::new(Mutex::new(()));
+    let of_gate = gate.clone();
+    let waiting_since = Arc::new(Mutex::new(None));
+    let since = waiting_since.clone();
+    let archive = hooked(&files, move |method, _| {
+        if method == "list" {
+            *since.lock().unwrap() = Some(Instant::now());
+            drop(of_gate.lock().unwrap());
+        }
+        Ok(())
+    });
+    let member = alone(&folder, |options| scheduled(&archive, OFTEN_MS, options));
+    backed_up(&member.group, "a");
+    backed_up(&member.group, "b");
+    let _closed = gate.lock().unwrap();
+    // A call is said to hang after 5 s.
+    while waiting_since.lock().unwrap().is_none_or(|since| since.elapsed().as_secs() < 7) {
+        backed_up(&member.group, "c");
+    }
+}
+
+#[test]
+fn an_index_never_means_an_older_formation_unless_that_is_named() {
+    let folders = [(); 2].map(|()| Folder::new());
+    let archive = open_archive(&folders[0].node(9));
+    let [old, new] = [(0, 1), (1, 5)].map(|(folder, count)| {
+        let member = alone(&folders[folder], |options| options);
+        propose_many(&member.group, "entry", count);
+        back_up(&member.group, &archive).unwrap()
+    });
+    let describe =
+        |folder: &str| Archive::new(&*archive).describe(&format!("{folder}@{}", old.index));
+    assert!(old.index < new.index);
+    assert_eq!(describe("1").unwrap_err().code, Code::NotFound);
+    assert_eq!(describe(&old.chain).unwrap().formation, old.formation);
+}
+
+#[test]
 fn entries_are_archived_before_they_are_compacted_unless_the_archive_fails() {
     let folder = Folder::new();
     let files = open_archive(&folder.node(9));
     let fails = Arc::new(AtomicBool::new(false));
     let is_set = fails.clone();
-    let archive = hooked(&files, move |_, _| match is_set.load(SeqCst) {
-        true => Err(Error::rejected(Code::Io, "out of order")),
-        false => Ok(()),
+    let archive = hooked(&files, move |_, _| {
+        if is_set.load(SeqCst) {
+            return Err(Error::rejected(Code::Io, "out of order"));
+        }
+        Ok(())
     });
     let member = alone(&folder, |options| keeping_nothing(scheduled(&archive, RARELY_MS, options)));
     let group = &member.group;

@@ -1190,8 +1190,8 @@ pub struct libraft_find_options {
     /// Also reads the whole backup, and verifies the hash of each block.
     pub verify: i32,
     pub reserved0: i32,
-    /// Finds the state after this entry instead, in the newest formation that has it, even of a
-    /// deleted group. Fails with LIBRAFT_ERR_NOT_FOUND if there is none. 0 means no such entry.
+    /// Finds the state after this entry instead, in the newest formation, even of a deleted group.
+    /// Fails with LIBRAFT_ERR_NOT_FOUND if that lacks it. 0 means no such entry.
     pub index: u64,
     /// The group's option of this name.
     pub backup_key: *const c_char,

@@ -457,8 +457,8 @@ export interface FindOptions {
   /** Also reads the whole backup, and verifies the hash of each block. */
   verify?: boolean | undefined;
   /**
-   * Finds the state after this entry instead, in the newest formation that has it, even of a
-   * deleted group. Fails with `NOT_FOUND` if there is none. 0 means no such entry.
+   * Finds the state after this entry instead, in the newest formation, even of a deleted group.
+   * Fails with `NOT_FOUND` if that lacks it. 0 means no such entry.
    */
   index?: number | undefined;
   /** The group's option of this name. */

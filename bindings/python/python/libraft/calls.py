@@ -2574,8 +2574,8 @@ def find_backup(
         before_seconds: Considers only backups that were made no later than this, in seconds since
             the Unix epoch. 0 means no limit.
         verify: Also reads the whole backup, and verifies the hash of each block.
-        index: Finds the state after this entry instead, in the newest formation that has it, even
-            of a deleted group. Fails with Code.NOT_FOUND if there is none. 0 means no such entry.
+        index: Finds the state after this entry instead, in the newest formation, even of a deleted
+            group. Fails with Code.NOT_FOUND if that lacks it. 0 means no such entry.
         backup_key: The group's option of this name.
     """
     options = {

@@ -16,8 +16,8 @@ pub struct FindOptions {
     pub before_seconds: u64,
     /// Also reads the whole backup, and verifies the hash of each block.
     pub verify: bool,
-    /// Finds the state after this entry instead, in the newest formation that has it, even of a
-    /// deleted group. Fails with [`Code::NotFound`] if there is none. 0 means no such entry.
+    /// Finds the state after this entry instead, in the newest formation, even of a deleted
+    /// group. Fails with [`Code::NotFound`] if that lacks it. 0 means no such entry.
     pub index: u64,
     /// The group's option of this name.
     pub backup_key: String,

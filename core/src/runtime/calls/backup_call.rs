@@ -157,7 +157,9 @@ impl BackupCall {
         point: SnapshotPoint,
     ) -> Result<BackupWriter> {
         let group = self.group.clone();
-        let log = self.log.take().expect("each attempt that writes a state has a log");
+        let mut log = self.log.take().expect("each attempt that writes a state has a log");
+        // A busy group has applied more by the time of its snapshot.
+        log.applied_index = log.applied_index.max(point.index);
         let last_entry = log.fingerprint(point.index)?;
         let origin = BackupOrigin {
             cluster: cluster.to_string(),

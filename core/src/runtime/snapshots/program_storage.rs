@@ -83,6 +83,11 @@ impl ProgramStorage {
         self.supervisor.hang(self.lane)
     }
 
+    /// Whether a call other than `list` hangs. A listing takes as long as the storage is large.
+    pub(in crate::runtime) fn hangs_on_an_object(&self) -> bool {
+        self.supervisor.hanging(self.lane).any(|call| call.label() != "list")
+    }
+
     /// Runs `body` against the storage as a job, and waits for the result.
     fn call<T: Send + 'static>(
         &self,

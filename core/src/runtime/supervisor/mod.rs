@@ -138,9 +138,13 @@ impl Supervisor {
         state.jobs_of(lane).filter(|job| !job.is_queued()).cloned().collect()
     }
 
-    /// The oldest job of a lane that hangs. One that was cancelled no longer delays anything.
+    /// The jobs of a lane that hang, oldest first. One that was cancelled delays nothing.
+    pub(crate) fn hanging(&self, lane: Lane) -> impl Iterator<Item = Job> {
+        self.running(lane).into_iter().filter(|job| !job.is_cancelled() && job.hangs())
+    }
+
     pub(crate) fn hang(&self, lane: Lane) -> Option<Job> {
-        self.running(lane).into_iter().find(|job| !job.is_cancelled() && job.hangs())
+        self.hanging(lane).next()
     }
 
     /// Reports progress of a lane whose job cannot do so itself, such as a deletion of snapshots.

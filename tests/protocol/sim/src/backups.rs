@@ -94,15 +94,11 @@ impl World {
         let BackupSpan { first, last, .. } =
             drawn.into_iter().max_by_key(|span| span.last.index - span.first.index)?;
         let index = self.random.between(first.index, last.index);
-        // A group's id never leads past a gap in a later formation.
-        let later = spans.iter().rev().take_while(|span| span.first.formation != first.formation);
-        let is_after = |span: &BackupSpan| span.first.index > index;
-        let may_meet_gap =
-            later.clone().any(is_after) && later.clone().any(|it| it.last.index < index);
-        let names_chain = may_meet_gap || self.random.once_in(2);
+        // A group's id means its newest formation.
+        let is_newest = spans.last()?.first.formation == first.formation;
+        let names_chain = !is_newest || self.random.once_in(2);
         let name = format!("{}@{index}", if names_chain { first.chain } else { id.to_string() });
         match self.read_archive(|archive| archive.describe(&name)) {
-            // A later formation may have another entry at this index, so a group's id is resolved.
             Ok(point) if point.index == index => {
                 self.hub.count("points chosen");
                 Some(if names_chain { Backup { name, ..point } } else { point })

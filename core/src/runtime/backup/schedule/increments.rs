@@ -24,6 +24,8 @@ pub(super) enum ChainEvent {
 pub(super) struct OpenChains {
     /// The term in which the archive was read.
     term: Option<Term>,
+    /// The one that was current, until it has the entries up to the state of the current one.
+    previous: Option<ChainTip>,
     /// The chain from which the group can be restored.
     current: Option<ChainTip>,
     next: Option<ChainTip>,
@@ -76,7 +78,6 @@ impl ScheduledJob {
             chains.next = None;
         }
         let mut made_at_ms = None;
-        let mut previous = None;
         for event in events {
             match event {
                 ChainEvent::Begun(tip) => chains.next = Some(tip),
@@ -89,28 +90,23 @@ impl ScheduledJob {
                         continue;
                     };
                     tip.on_state_written(state_bytes);
-                    previous =
-                        chains.current.replace(tip).filter(|_previous| chains.term.is_some());
+                    chains.previous = chains.current.replace(tip);
                     made_at_ms = Some(begun_ms);
                 }
                 ChainEvent::Outdated => chains.term = None,
             }
         }
         let log = self.applied_log()?;
-        if let Some((mut previous, current)) = previous.zip(chains.current.as_ref()) {
-            // Every index stays restorable.
-            self.extend(
-                archive,
-                &mut previous,
-                &log,
-                current.state_index().min(log.applied_index),
-            )?;
-        }
         let mut index = None;
         if chains.term.is_none() {
             let Some(found) = self.resume(archive, chains, &log)? else { return Ok(None) };
             index = Some(found.index);
             made_at_ms = found.made_at_ms;
+        }
+        if let Some((mut previous, current)) = chains.previous.take().zip(chains.current.as_ref()) {
+            // Every index stays restorable.
+            let through = current.state_index().min(log.applied_index);
+            self.extend(archive, &mut previous, &log, through)?;
         }
         // In this order, the next chain is never ahead of one that can be restored.
         for chain in [&mut chains.current, &mut chains.next] {
@@ -135,9 +131,10 @@ impl ScheduledJob {
         chains: &mut OpenChains,
         log: &AppliedLog,
     ) -> Result<Option<Sighting>> {
-        chains.current = None;
+        chains.previous = chains.previous.take().or(chains.current.take());
         let cluster = &self.schedule.backups.cluster;
         let baseline = BackupBaseline::read(archive, cluster, self.group.options.group_id, None)?;
+        chains.previous.take_if(|tip| !baseline.listing().reaches(tip.chain(), tip.index()));
         if let Some((tip, _)) = baseline.tip(log.formation) {
             // Another member may have made a backup of entries that this one is about to apply.
             if tip.index() > log.applied_index && tip.index() <= self.applied_log()?.last_index {

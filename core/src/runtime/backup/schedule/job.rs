@@ -132,6 +132,13 @@ impl ScheduledJob {
         if self.term.is_none() && !log.has_changed_after(sighting.index.max(FORMATION_INDEX))? {
             sighting.covered_index = Some(log.applied_index.max(sighting.index));
         }
+        let options = &self.group.options;
+        let retention = Retention {
+            backups: options.retained_backups,
+            days: options.retained_backup_days,
+            span_ms: options.backup_retention_ms,
+            keeps_first: ahead.is_some(),
+        };
         self.schedule.update(self.group.key, |it| it.on_listed(self, sighting, ahead));
         let formation = log.formation;
         drop(log);
@@ -140,9 +147,14 @@ impl ScheduledJob {
             archive.objects(newest.chain)?;
         }
         match current {
-            Some(current) => {
-                self.verify_and_retain(archive, listing, formation, current, verifications)
-            }
+            Some(current) => self.verify_and_retain(
+                archive,
+                listing,
+                formation,
+                current,
+                retention,
+                verifications,
+            ),
             None => Ok(()),
         }
     }
@@ -153,6 +165,7 @@ impl ScheduledJob {
         listing: ArchiveListing,
         formation: Uuid,
         (chain, index, state_bytes): (BackupChain, Index, u64),
+        retention: Retention,
         Verifications { cache, last }: &mut Verifications,
     ) -> Result<()> {
         let options = &self.group.options;
@@ -174,11 +187,6 @@ impl ScheduledJob {
             cache.verify(archive, &listing, newest, &proceed)?;
             *last = Some((chain, self.begun_ms));
         }
-        let retention = Retention {
-            backups: options.retained_backups,
-            days: options.retained_backup_days,
-            span_ms: options.backup_retention_ms,
-        };
         retention.apply(archive, listing, newest, cache, &proceed)
     }
 

@@ -174,14 +174,16 @@ impl BackupSchedule {
         let mut commands = Vec::new();
         for (key, scheduled) in &mut state.groups {
             let progress = scheduled.group.backup_progress();
-            let hangs = progress.is_some_and(|it| scheduled.publish(it, now_ms, &mut commands));
+            let stalled = progress.map(|it| scheduled.publish(it, now_ms, &mut commands));
+            let may_work = |kind: &JobKind| !stalled.unwrap_or_default().contains(kind);
             let increment = scheduled.chains.is_none().then_some(JobKind::Increment);
             for kind in increment.into_iter().chain(scheduled.running) {
                 running += 1;
-                working[kind as usize] += usize::from(!hangs);
+                working[kind as usize] += usize::from(may_work(&kind));
             }
-            if let (Some(progress), false) = (progress, hangs) {
-                let jobs = scheduled.due_jobs(progress).filter(|(due_ms, _)| *due_ms <= now_ms);
+            if let Some(progress) = progress {
+                let jobs = scheduled.due_jobs(progress);
+                let jobs = jobs.filter(|(due_ms, kind)| *due_ms <= now_ms && may_work(kind));
                 due.extend(jobs.map(|(due_ms, kind)| (kind, due_ms, *key)));
             }
         }
@@ -274,14 +276,14 @@ impl BackupSchedule {
 }
 
 impl ScheduledGroup {
-    /// Publishes its report, and tells its replica what the archive needs. Returns whether the
-    /// archive hangs.
+    /// Publishes its report, and tells its replica what the archive needs. Returns the jobs for
+    /// which the archive hangs.
     fn publish(
         &mut self,
         progress: BackupProgress,
         now_ms: i64,
         commands: &mut Vec<LoopCommand>,
-    ) -> bool {
+    ) -> &'static [JobKind] {
         self.timetable.observe(progress, now_ms);
         if !self.timetable.keeps_track() {
             self.summary = ChainSummary::default();
@@ -293,7 +295,15 @@ impl ScheduledGroup {
         let hang = self.archive.hang();
         let hang = hang.as_ref().map(|call| (call.label(), call.idle()));
         self.group.publish_backups(self.timetable.report(now_ms, hang));
-        let works = hang.is_none() && self.timetable.is_archive_working();
+        // A leader that knows its chains adds to them without a listing.
+        let stalled: &[JobKind] = match hang {
+            None => &[],
+            Some(_) if self.timetable.keeps_track() && !self.archive.hangs_on_an_object() => {
+                &[JobKind::Full, JobKind::Look]
+            }
+            Some(_) => &[JobKind::Increment, JobKind::Full, JobKind::Look],
+        };
+        let works = !stalled.contains(&JobKind::Increment) && self.timetable.is_archive_working();
         let index = if works { self.archived_index } else { Index::MAX };
         // The event wakes the group, so it waits until it allows a compaction.
         if index < self.told_index || index.min(progress.snapshot_index) > self.told_index {
@@ -301,7 +311,7 @@ impl ScheduledGroup {
             let event = ReplicaEvent::Archived { index };
             commands.push(LoopCommand::Event { key: self.group.key, event });
         }
-        hang.is_some()
+        stalled
     }
 
     /// The jobs that it needs, each with the time from which it is due.

@@ -31,9 +31,8 @@ public final class FindOptions extends Options {
     }
 
     /**
-     * Finds the state after this entry instead, in the newest formation that has it, even of a
-     * deleted group. Fails with {@link ErrorCode#NOT_FOUND} if there is none. 0 means no such
-     * entry.
+     * Finds the state after this entry instead, in the newest formation, even of a deleted
+     * group. Fails with {@link ErrorCode#NOT_FOUND} if that lacks it. 0 means no such entry.
      *
      * @param index the value
      * @return this
