@@ -711,7 +711,7 @@ typedef struct libraft_client libraft_client;
 // Why a function or a call failed: see ERRORS.
 typedef struct libraft_error libraft_error;
 
-// A part of a node that the program supplies: see libraft_experimental.h.
+// An addition to the options of a node or a group: see libraft_experimental.h.
 typedef struct libraft_extension libraft_extension;
 
 // One Raft group on one node.
@@ -1160,6 +1160,8 @@ typedef struct libraft_initial_member {
 //   of the most recent days that have one. By default 0; from 0 to 100,000.
 // - `backup_retention_ms`: The group stays restorable to any point within this time before its
 //   newest backup. By default 0.
+// - `store_cache_bytes`: How much of that file a store keeps in its own memory. The system caches
+//   the rest. By default 16 MiB; from 1 MiB to 1 TiB.
 typedef const char *libraft_group_tuning;
 
 // The options of a group on one node. Set `group_id`, and `initial_members` to form a new group.
@@ -1192,6 +1194,12 @@ typedef struct libraft_group_options {
   // the group, or cannot be read: see `raftctl restore`.
   struct libraft_storage *backup_to;
   libraft_group_tuning tuning;
+  // Encrypts and authenticates the backups: see `raftctl backup-key`. Older keys may follow it,
+  // separated by spaces, and serve only for reading. Without the key, no backup can be restored.
+  const char *backup_key;
+  // At most one of each kind.
+  struct libraft_extension *const *extensions;
+  size_t extensions_count;
 } libraft_group_options;
 
 // Opens the state machine. Called once at each start of the group, before any other callback. An

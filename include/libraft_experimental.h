@@ -12,6 +12,7 @@
 // those that it takes away, through the callbacks of a libraft_group_factory.
 //
 //   libraft_catalog_start          starts it on a node, and with it the node's groups
+//   libraft_catalog_start_stores   the same without callbacks, if all groups are stores
 //   libraft_catalog_create_group   creates a group, if a majority of its members runs
 //   libraft_node_group             gets a group of this node, to propose to it
 //   libraft_catalog_move_replica   moves a replica to another node
@@ -28,6 +29,7 @@
 //   libraft_storage_open_file_system   keeps snapshots or backups on the program's file system
 //   libraft_connector_open             opens connections through a proxy, a tunnel or a shared port
 //   libraft_node_accept                takes the other end of such a connection
+//   libraft_store_directory_open       keeps the keys of a store on disk
 //
 // A forked child can open a node if it or its parent uses a checkpoint store.
 //
@@ -462,6 +464,15 @@ int32_t libraft_catalog_start(libraft_node *node, const libraft_group_options *o
                               const struct libraft_group_factory *factory,
                               struct libraft_catalog **catalog, libraft_error **error);
 
+// Like libraft_catalog_start, for a catalog whose groups are all stores. Reach one by its group
+// id, with libraft_store_connect. A client key opens every store.
+//
+// The stores get the catalog's `options`. If those have a store directory, each has a folder of
+// its own in that, unless its `data` begins with "memory".
+LIBRAFT_NODISCARD
+int32_t libraft_catalog_start_stores(libraft_node *node, const libraft_group_options *options,
+                                     struct libraft_catalog **catalog, libraft_error **error);
+
 // Completes when the catalog has caught up on this node, and has started the node's groups.
 // Fails with LIBRAFT_ERR_OPEN_FAILED if the factory has. The default timeout is 30 seconds.
 LIBRAFT_NODISCARD
@@ -483,7 +494,7 @@ int32_t libraft_connector_open(libraft_connect_callback callback, void *user_dat
                                libraft_destroy_callback destroy, libraft_extension **connector,
                                libraft_error **error);
 
-// Frees the handle of a checkpoint store or a connector. A node that has it keeps using it.
+// Frees the handle of an extension. A node or a group that has it keeps using it.
 void libraft_extension_free(libraft_extension *extension);
 
 // Sets the key that the callback `first` has found, and its value. If this function fails, or is
@@ -576,6 +587,13 @@ LIBRAFT_NODISCARD
 int32_t libraft_storage_open_file_system(const struct libraft_file_system_adaptor *adaptor,
                                          const char *root, libraft_storage **storage,
                                          libraft_error **error);
+
+// Creates the option `store_directory`: a store keeps its keys in a file in this directory,
+// instead of in memory. Pass it in `extensions` of libraft_group_options. A member that has joined
+// its group must be emptied before it adds or drops this option.
+LIBRAFT_NODISCARD
+int32_t libraft_store_directory_open(const char *path, libraft_extension **directory,
+                                     libraft_error **error);
 
 #ifdef __cplusplus
 }  // extern "C"

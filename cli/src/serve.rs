@@ -1,4 +1,4 @@
-//! `raftctl serve`: a member of a store, without a program around it.
+//! `raftctl serve`: a member of a store, or of a catalog of stores, without a program around it.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -8,8 +8,8 @@ use std::time::{Duration, SystemTime};
 use clap::Args;
 use libraft::backup::Archive;
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
-use libraft::{BackupKey, Health, Node, ProblemKind, Storage, Store};
-use libraft::{Credentials, GroupOptions, InitialMember, NodeOptions};
+use libraft::{BackupKey, Catalog, Health, Node, ProblemKind, Storage, Store};
+use libraft::{Credentials, GroupOptions, InitialMember, NodeOptions, Result};
 use libraft_shared::{Argument, Language, Options, Value};
 
 use crate::http::{HttpServer, Response};
@@ -24,7 +24,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const PAGE_TIMEOUT: Duration = Duration::from_millis(500);
 const SIGHUP: i32 = 1;
 
-/// Run a member of a store, until SIGTERM or SIGINT
+/// Run a member of a store, or a node of a catalog of stores, until SIGTERM or SIGINT
 ///
 /// It is the same member as that of a program that opens the store, for example the third voter
 /// beside two such programs. The cluster key comes from --cluster-key-file, or else from the
@@ -45,9 +45,18 @@ pub struct ServeArguments {
     /// The data directory of the node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
     directory: PathBuf,
-    /// The id of the store's group
+    /// The id of the store's group, or of the catalog's
     #[arg(short, long, default_value_t = 1, value_name = "ID")]
     group: u64,
+    /// Experimental: keep the keys in this directory, instead of in memory
+    #[arg(long, value_name = "DIR")]
+    store_directory: Option<PathBuf>,
+    /// Experimental: run a catalog, whose groups are all stores
+    ///
+    /// `raftctl create` makes one. Each gets the options of this command, and a folder of its own
+    /// in --store-directory. With `--data memory` it stays in memory.
+    #[arg(long, conflicts_with = "restore_from")]
+    catalog: bool,
     /// The initial members, the same on each of them and at every start
     ///
     /// Without them, a new node waits to be added.
@@ -97,10 +106,57 @@ pub fn run(arguments: &ServeArguments) -> CliResult<()> {
     set_log_listener(level, Some(Arc::new(|it: &LogRecord| log(it.level, &it.message))))?;
     // Before the node, so that a port in use leaves the directory untouched.
     let http = arguments.http_address.as_deref().map(listen).transpose()?;
-    let store = Store::open(node, group)?;
-    let served = serve(arguments, &store, http, &signals);
-    let closed = store.close().wait();
-    served.and(closed.map_err(Into::into))
+    let server = Server::open(node, group, arguments.catalog)?;
+    let served = serve(arguments, &server, http, &signals);
+    served.and(server.close().map_err(Into::into))
+}
+
+#[derive(Clone)]
+enum Server {
+    Store(Store),
+    Catalog(Node),
+}
+
+impl Server {
+    fn open(mut node: NodeOptions, group: GroupOptions, is_catalog: bool) -> Result<Server> {
+        if !is_catalog {
+            return Store::open(node, group).map(Server::Store);
+        }
+        group.check()?;
+        node.listen_as_member(&group);
+        let node = Node::open(node)?;
+        Catalog::start_stores(&node, group)?;
+        Ok(Server::Catalog(node))
+    }
+
+    /// `None` while another process runs the node.
+    fn own_node(&self) -> Option<Node> {
+        match self {
+            Server::Store(store) => store.own_node(),
+            Server::Catalog(node) => Some(node.clone()),
+        }
+    }
+
+    fn health(&self, timeout: Duration) -> Result<Health> {
+        match self {
+            Server::Store(store) => store.health().timeout(timeout).wait(),
+            Server::Catalog(node) => node.health(),
+        }
+    }
+
+    fn metrics(&self) -> Result<String> {
+        match self {
+            Server::Store(store) => store.metrics().timeout(PAGE_TIMEOUT).wait(),
+            Server::Catalog(node) => node.metrics(),
+        }
+    }
+
+    fn close(&self) -> Result<()> {
+        match self {
+            Server::Store(store) => store.close().wait(),
+            Server::Catalog(node) => node.close().wait(),
+        }
+    }
 }
 
 /// Refuses the options with which a copy could write to the archive that it comes from.
@@ -128,14 +184,14 @@ fn check_rehearsal(node: &NodeOptions, group: &GroupOptions) -> CliResult<()> {
 /// Logs the changes of the node's health, until a signal ends the process or the node fails.
 fn serve(
     arguments: &ServeArguments,
-    store: &Store,
+    server: &Server,
     http: Option<HttpServer>,
     signals: &Signals,
 ) -> CliResult<()> {
     if let Some(http) = http {
-        let store = store.clone();
+        let server = server.clone();
         let thread = std::thread::Builder::new().name("raftctl-http".to_string());
-        thread.spawn(move || http.run(|path| page(&store, path)))?;
+        thread.spawn(move || http.run(|path| page(&server, path)))?;
     }
     let mut logged = None;
     let mut is_reload_due = false;
@@ -146,12 +202,12 @@ fn serve(
             None => {}
         }
         // If another process runs the node, the reload waits until this one has taken over.
-        if let (true, Some(node)) = (is_reload_due, store.own_node()) {
+        if let (true, Some(node)) = (is_reload_due, server.own_node()) {
             is_reload_due = false;
             reload(arguments, &node);
         }
         // If processes share the directory, nobody answers during a takeover.
-        let Ok(health) = store.health().timeout(CHECK_INTERVAL).wait() else { continue };
+        let Ok(health) = server.health(CHECK_INTERVAL) else { continue };
         if let Some(failure) = health.problems.iter().find(|it| it.kind == ProblemKind::NodeFailed)
         {
             return Err(failure.message.clone().into());
@@ -176,7 +232,7 @@ fn reload(arguments: &ServeArguments, node: &Node) {
     }
     if arguments.backup_keys.is_file() {
         let keys = arguments.backup_keys.read();
-        match keys.and_then(|keys| Ok(node.set_backup_key(arguments.group, &keys)?)) {
+        match keys.and_then(|keys| Ok(node.set_backup_key(&keys)?)) {
             Ok(()) => log(LogLevel::Info, "the backup key was read again"),
             Err(error) => log(LogLevel::Warn, &format!("the node keeps its backup key: {error}")),
         }
@@ -200,16 +256,16 @@ fn listen(address: &str) -> CliResult<HttpServer> {
 }
 
 /// A probe answers as the command of its name does, and lists the problems of the node.
-fn page(store: &Store, path: &str) -> Response {
+fn page(server: &Server, path: &str) -> Response {
     const OK: &str = "200 OK";
     const UNAVAILABLE: &str = "503 Service Unavailable";
     let probe = |passes: fn(&Health) -> bool| {
-        let health = store.health().timeout(PAGE_TIMEOUT).wait()?;
+        let health = server.health(PAGE_TIMEOUT)?;
         let problems = health.problems.iter().map(|it| format!("{}\n", it.message)).collect();
         Ok((if passes(&health) { OK } else { UNAVAILABLE }, problems))
     };
     let response = match path {
-        "/metrics" => store.metrics().timeout(PAGE_TIMEOUT).wait().map(|text| (OK, text)),
+        "/metrics" => server.metrics().map(|text| (OK, text)),
         "/health" => probe(|health| health.healthy),
         "/ready" => probe(|health| health.ready),
         _ => Ok(("404 Not Found", "try /metrics, /health or /ready\n".to_string())),
@@ -237,6 +293,7 @@ impl ServeArguments {
         }
         let mut group = GroupOptions::new(self.group);
         group.initial_members.clone_from(&self.members);
+        group.store_directory.clone_from(&self.store_directory);
         group.backup_to = self.backup_to.as_deref().map(archive).transpose()?;
         group.restore_from = self.restore_from.as_deref().map(archive).transpose()?;
         for option in &self.options {
@@ -275,7 +332,7 @@ fn set(options: &mut impl Options, name: &str, text: &str) -> CliResult<()> {
     result.map_err(|refusal| refusal.error.into())
 }
 
-fn member(text: &str) -> Result<InitialMember, &'static str> {
+fn member(text: &str) -> std::result::Result<InitialMember, &'static str> {
     let parse = |(id, address): (&str, &str)| Some(InitialMember::new(id.parse().ok()?, address));
     text.split_once('=').and_then(parse).ok_or("must be ID=ADDRESS, such as 1=10.0.0.1:7001")
 }

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::Duration;
 
+use libraft::store::{Operation, Txn};
 use libraft::{Credentials, GroupOptions, NodeOptions, Problem, ProblemKind, Store};
 use libraft_rig::{poll, Port, TIMEOUT};
 use socket2::{Domain, Socket, Type};
@@ -249,6 +250,59 @@ fn another_host_runs_the_commands_that_its_key_allows() {
     served.await_log("client ops (admin)");
     assert!(joining.get("a").timeout(TIMEOUT).wait().unwrap().is_some());
     joining.close().wait().unwrap();
+}
+
+#[test]
+fn it_runs_a_catalog_of_stores_whose_backups_follow_the_key() {
+    let folder = Folder::new("catalog");
+    let port = Port::reserve().unwrap();
+    folder.run("mkdir archive; raftctl backup-key >key");
+    let arguments = format!(
+        "--members 3={} --catalog --store-directory stores --http-address 127.0.0.1:0 \
+         --backup-to archive --backup-key-file key -o backup_interval_ms=100",
+        port.address
+    );
+    let mut served = folder.serve(&arguments, "");
+    await_page(&served.http_address(), "/ready", 200, "");
+    folder.run("raftctl backup-key >key");
+    served.kill(libc::SIGHUP);
+    served.await_log("the backup key was read again");
+    folder.run("raftctl create -d 3 7 3; raftctl put -d 3 -g 7 k/1 a; raftctl put -d 3 -g 7 k/2 b");
+    folder
+        .run("raftctl put -d 3 -g 7 k/3 c --ttl 600; raftctl store -d 3 -g 7 --operations-max 500");
+    eventually(|| {
+        match folder.shell("raftctl backups verify archive -g 7 --backup-key-file key") {
+            (true, _) => Ok(()),
+            (false, text) => Err(text),
+        }
+    });
+    served.kill(libc::SIGTERM);
+    assert_eq!(served.code(), Some(0));
+
+    let served = folder.serve(&arguments, "");
+    served.await_log("the member is ready");
+    assert_eq!(
+        folder.run("raftctl get -d 3 -g 7 --prefix k/ --reverse"),
+        "k/3\tc\nk/2\tb\nk/1\ta\n"
+    );
+    let status = folder.run("raftctl store -d 3 -g 7");
+    assert!(status.contains("1 leases") && status.contains("operations_max 500"), "{status}");
+    assert_eq!(fs::read_dir(folder.0.join("stores")).unwrap().count(), 1);
+}
+
+#[test]
+fn a_large_prefix_is_deleted_in_parts_and_its_neighbours_stay() {
+    let folder = Folder::new("parts");
+    let _served = folder.serve("--members 3=127.0.0.1:0 --store-directory keys", "");
+    let store = folder.attach();
+    for high in 0..210 {
+        let puts = (0..100).map(|low| Operation::put([b'k', high, low], ""));
+        store.txn(Txn::new().then(puts)).timeout(TIMEOUT).wait().unwrap();
+    }
+    folder.run("raftctl put -d 3 j 1; raftctl put -d 3 l 2");
+    let deleted = folder.run("raftctl delete -d 3 --prefix k --timeout 60");
+    assert_eq!(deleted, "keys deleted: 21000; the revision is 216\n");
+    assert_eq!(folder.run("raftctl get -d 3 --prefix ''"), "j\t1\nl\t2\n");
 }
 
 #[test]

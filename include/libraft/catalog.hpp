@@ -71,6 +71,12 @@ class Catalog : public detail::Handle<libraft_catalog, libraft_catalog_free> {
     return detail::fetched<Catalog>(libraft_catalog_start, node.handle(), &given.raw, &table);
   }
 
+  /// Like `start`, for a catalog whose groups are all stores: see libraft_catalog_start_stores.
+  static Result<Catalog> start_stores(Node &node, const GroupOptions &options) {
+    const detail::RawGroupOptions given(options);
+    return detail::fetched<Catalog>(libraft_catalog_start_stores, node.handle(), &given.raw);
+  }
+
   /// The catalog's own group. Change its members to add a node to the cluster, or to remove one
   /// that has no replicas.
   Result<Group> group() const {

@@ -94,6 +94,9 @@ template <typename T, typename Raw>
 void lend(const T &value, Raw &raw) noexcept {
   if constexpr (std::is_same_v<T, std::chrono::milliseconds>) {
     raw = milliseconds(value);
+  } else if constexpr (std::is_same_v<T, std::optional<std::chrono::milliseconds>>) {
+    // In C, 0 means none.
+    raw = !value ? 0 : value->count() > 0 ? milliseconds(*value) : 1;
   } else if constexpr (std::is_same_v<T, LeaseId>) {
     raw = value.id;
   } else if constexpr (std::is_same_v<T, std::string>) {

@@ -159,6 +159,14 @@ inline Result<Extension> make_extension(std::shared_ptr<Connector> connector) {
   return made ? Result<Extension>(Extension(*made, libraft_extension_free)) : made.error();
 }
 
+/// For GroupOptions::extensions: a store keeps its keys in a file in this directory, instead of in
+/// memory. A member that has joined its group must be emptied before it adds or drops this.
+inline Result<Extension> store_directory(const std::string &path) {
+  const auto made =
+      detail::fetched<libraft_extension *>(libraft_store_directory_open, path.c_str());
+  return made ? Result<Extension>(Extension(*made, libraft_extension_free)) : made.error();
+}
+
 /// Takes over a connection from another node that the program has accepted, for example on the port
 /// of its HTTP server. `descriptor` is a connected TCP or Unix stream socket. The library owns it,
 /// and closes it if this fails. `already_read` has the bytes of that node that the program has read

@@ -15,7 +15,7 @@ LIBRAFT_NAMESPACE_BEGIN
 /// Numbers by name, such as `{{"snapshot_entries", 5000}}`. An unknown name is an error.
 using Tuning = std::map<std::string, std::uint64_t>;
 
-/// A part of a node that the program supplies: see experimental.hpp.
+/// An addition to the options of a node or a group: see experimental.hpp.
 using Extension = std::shared_ptr<libraft_extension>;
 
 /// How a node authenticates itself: with `cluster_key`, or with the other fields.
@@ -132,6 +132,11 @@ struct GroupOptions {
   SharedStorage backup_to{};
   /// libraft_group_tuning in libraft.h lists the names.
   Tuning tuning{};
+  /// Encrypts and authenticates the backups: see `raftctl backup-key`. Older keys may follow it,
+  /// separated by spaces, and serve only for reading. Without the key, no backup can be restored.
+  std::string backup_key{};
+  /// At most one of each kind.
+  std::vector<Extension> extensions{};
 };
 
 namespace detail {
@@ -144,13 +149,20 @@ inline std::string to_text(const Tuning &tuning) {
   return text;
 }
 
+inline std::vector<libraft_extension *> handles_of(const std::vector<Extension> &extensions) {
+  std::vector<libraft_extension *> handles;
+  for (const Extension &extension : extensions) {
+    handles.push_back(extension.get());
+  }
+  return handles;
+}
+
 /// `raw` points into this object, and into the options.
 struct RawNodeOptions {
   explicit RawNodeOptions(const NodeOptions &options)
-      : credentials(options.credentials.to_c()), tuning(to_text(options.tuning)) {
-    for (const Extension &extension : options.extensions) {
-      extensions.push_back(extension.get());
-    }
+      : credentials(options.credentials.to_c()),
+        extensions(handles_of(options.extensions)),
+        tuning(to_text(options.tuning)) {
     raw.cluster = or_null(options.cluster);
     raw.node_id = options.node_id;
     raw.directory = or_null(options.directory);
@@ -176,7 +188,9 @@ struct RawNodeOptions {
 /// `raw` points into this object, and into the options.
 struct RawGroupOptions {
   explicit RawGroupOptions(const GroupOptions &options)
-      : members(to_c(options.initial_members)), tuning(to_text(options.tuning)) {
+      : members(to_c(options.initial_members)),
+        extensions(handles_of(options.extensions)),
+        tuning(to_text(options.tuning)) {
     raw.group_id = options.group_id;
     lend(members, raw.initial_members, raw.initial_members_count);
     raw.proposal_timeout_ms = milliseconds(options.proposal_timeout);
@@ -186,10 +200,13 @@ struct RawGroupOptions {
     raw.restore_from = options.restore_from.handle();
     raw.backup_to = options.backup_to.handle();
     raw.tuning = tuning.c_str();
+    raw.backup_key = or_null(options.backup_key);
+    lend(extensions, raw.extensions, raw.extensions_count);
   }
   RawGroupOptions(const RawGroupOptions &) = delete;
 
   std::vector<libraft_initial_member> members;
+  std::vector<libraft_extension *> extensions;
   std::string tuning;
   libraft_group_options raw = sized<libraft_group_options>();
 };

@@ -61,7 +61,7 @@ struct Item {
 
 /// The result of reading a range.
 struct Page {
-  /// In ascending order of their keys, compared as bytes.
+  /// In the order of their keys, compared as bytes: ascending, unless the read was in reverse.
   std::vector<Item> items{};
   /// The number of items. If the read has asked for a count, the keys beyond the limit are
   /// included.
@@ -168,6 +168,8 @@ struct RangeOptions {
   /// Reads what this member has applied, without asking the leader. The result may be stale, and
   /// after a restart older than an earlier one. Ignored within a transaction.
   bool local{};
+  /// Returns the items in descending order, so that a limit keeps the last keys of the range.
+  bool reverse{};
 
   /// It points into this object.
   libraft_store_range_options to_c() const noexcept {
@@ -177,6 +179,7 @@ struct RangeOptions {
     detail::lend(keys_only, raw.keys_only);
     detail::lend(count, raw.count);
     detail::lend(local, raw.local);
+    detail::lend(reverse, raw.reverse);
     return raw;
   }
 };
@@ -201,12 +204,16 @@ struct PutOptions {
   LeaseId lease{};
   /// With a key, the put is applied at most once: a repetition returns the first result.
   std::optional<std::string> idempotency_key{};
+  /// The key is deleted after this long, from 0.1 seconds to a year, unless it is put again. It
+  /// gets a lease of its own, so this excludes `lease`.
+  std::optional<std::chrono::milliseconds> ttl{};
 
   /// It points into this object.
   libraft_store_put_options to_c() const noexcept {
     auto raw = detail::sized<libraft_store_put_options>();
     detail::lend(lease, raw.lease);
     detail::lend(idempotency_key, raw.idempotency_key, raw.idempotency_key_len);
+    detail::lend(ttl, raw.ttl_ms);
     return raw;
   }
 };
@@ -267,8 +274,8 @@ struct LeaseInfo {
 /// The limits that decide results. They are replicated state, so that all members decide alike: see
 /// `set_limits`.
 struct Limits {
-  /// Puts and new leases are refused if the keys, their history and the leases would take more
-  /// memory than this. 1 GiB by default.
+  /// Puts and new leases are refused if the keys, their history and the leases would take more than
+  /// this, in memory or on disk. 1 GiB by default.
   std::uint64_t quota_bytes{};
   /// History is compacted when it is older than this, or earlier if it takes more than half of the
   /// quota that the keys leave free. 0 means never by age. Five minutes by default.
@@ -281,6 +288,9 @@ struct Limits {
   /// The longest TTL of a lock. After a restore or a recovery, no lock is granted for this long. 60
   /// seconds by default.
   std::uint64_t lock_ttl_ms_max{};
+  /// How many comparisons a transaction may have, and how many operations in each branch. 128 by
+  /// default, and at most 65,536.
+  std::uint64_t operations_max{};
 
   static Limits from_c(const libraft_store_limits &raw) {
     Limits record;
@@ -289,6 +299,7 @@ struct Limits {
     detail::copy(record.idempotency_window_ms, raw.idempotency_window_ms);
     detail::copy(record.idempotency_bytes_max, raw.idempotency_bytes_max);
     detail::copy(record.lock_ttl_ms_max, raw.lock_ttl_ms_max);
+    detail::copy(record.operations_max, raw.operations_max);
     return record;
   }
 };

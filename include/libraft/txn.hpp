@@ -2,6 +2,8 @@
 #ifndef LIBRAFT_TXN_HPP
 #define LIBRAFT_TXN_HPP
 
+#include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -117,6 +119,11 @@ class Operation {
     step.lease_ = lease;
     return step;
   }
+  static Operation put_with_ttl(bytes_view key, bytes_view value, std::chrono::milliseconds ttl) {
+    Operation step = put(key, value);
+    step.ttl_ = ttl;
+    return step;
+  }
   static Operation delete_key(bytes_view key) { return delete_range(KeyRange::key(key)); }
   static Operation delete_range(KeyRange keys) {
     return {OperationKind::deletion, std::move(keys)};
@@ -137,6 +144,7 @@ class Operation {
     detail::lend(value_, raw.value, raw.value_len);
     raw.lease = lease_.id;
     raw.amount = amount_;
+    detail::lend(ttl_, raw.ttl_ms);
     return raw;
   }
 
@@ -149,6 +157,7 @@ class Operation {
   std::string value_;
   LeaseId lease_;
   std::int64_t amount_ = 0;
+  std::optional<std::chrono::milliseconds> ttl_;
 };
 
 namespace detail {

@@ -1,6 +1,7 @@
 // The callbacks of a catalog, a checkpoint store and a connector.
 #include <sys/socket.h>
 
+#include <filesystem>
 #include <libraft/experimental.hpp>
 
 #include "harness.hpp"
@@ -129,4 +130,22 @@ TEST_CASE("a group forms over supplied sockets, and reports why a connector fail
   done(group.wait_ready(timeout));
   check_failure(group.change_membership({libraft::Change::add_voter(3, "far.invalid:1")}),
                 Code::unreachable, "no tunnel to far.invalid:1");
+}
+
+TEST_CASE("a catalog keeps its stores in their directory") {
+  const std::string directory = fresh_directory(), stores = fresh_directory();
+  libraft::Node node = ok(libraft::Node::open(node_options(directory)));
+  libraft::GroupOptions options = group_options();
+  options.extensions = {ok(store_directory(stores))};
+  Catalog catalog = ok(Catalog::start_stores(node, options));
+  done(catalog.create_group({7, {1}}));
+  libraft::Store store = ok(libraft::Store::attach(directory, 7, timeout));
+  done(store.put("a", ""));
+  done(store.txn({}, {libraft::Operation::put_with_ttl("b", "", timeout)}));
+  libraft::RangeOptions backwards;
+  backwards.reverse = true;
+  const libraft::Item last = done(store.range(libraft::KeyRange::all(), backwards)).items.at(0);
+  CHECK(last.key == "b");
+  CHECK(last.lease != 0);
+  CHECK(!std::filesystem::is_empty(stores));
 }

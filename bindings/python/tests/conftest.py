@@ -103,9 +103,10 @@ def open_store(directory: Path, **options: Any) -> libraft.Store:
     )
 
 
-@pytest.fixture
-def store(tmp_path: Path) -> Iterator[libraft.Store]:
-    with open_store(tmp_path / "store") as store:
+@pytest.fixture(params=["in memory", "on disk"])
+def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[libraft.Store]:
+    keys = tmp_path / "keys" if request.param == "on disk" else None
+    with open_store(tmp_path / "store", store_directory=keys) as store:
         yield store
 
 

@@ -28,6 +28,7 @@ def run_python(*arguments: str | Path, cwd: Path) -> str:
         ("coming-from/hashicorp.py", COUNTS),
         ("python/guides/sqlite_storage.py", COUNTS),
         ("python/guides/bank.py", ["IntegrityError\n[('alice', 700)]\n"] * 2),
+        ("python/guides/hot_and_cold.py", ["invoice/00000001\n", "invoice/00000002\n"]),
         ("python/guides/rooms.py", ["visitors: 1\n"] * 2),
     ],
 )

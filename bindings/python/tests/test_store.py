@@ -42,6 +42,19 @@ def test_text_and_bytes_are_the_same_keys_and_values(store: Store) -> None:
     assert (store.delete("é"), store.delete("é")) == (True, False)
 
 
+def test_a_put_has_a_ttl_or_a_lease_and_a_range_can_be_reversed(store: Store) -> None:
+    store.put("a", "", ttl=600)
+    store.txn(then=[Operation.put_with_ttl("b", "", 300)])
+    page = store.range(prefix="", reverse=True)
+    assert keys(page) == "ba"
+    leases = [store.lease_info(item.lease) for item in page.items]
+    assert [lease.ttl for lease in leases if lease] == [300, 600]
+    with fails(Code.INVALID_ARGUMENT):
+        store.put("c", "", ttl=600, lease=page.items[0].lease)
+    with fails(Code.INVALID_ARGUMENT):
+        store.put("c", "", ttl=0)
+
+
 def test_a_transaction_returns_the_results_of_the_branch_it_took(store: Store) -> None:
     store.put("a", "1")
     holding = [

@@ -41,6 +41,8 @@ pub enum CatalogSubcommand {
         #[arg(long, default_value_t = 3, value_name = "COUNT", conflicts_with = "nodes")]
         voters: u64,
         /// What the application's `start` callback receives, such as the kind of the group
+        ///
+        /// In a catalog of stores, `memory` keeps this store in memory.
         #[arg(long, value_name = "TEXT")]
         data: Option<OsString>,
         /// The version of its state machine from the first entry on

@@ -41,6 +41,9 @@ pub enum StoreSubcommand {
         /// Read what this node has applied, which works without a leader and may be stale
         #[arg(long)]
         local: bool,
+        /// Begin with the last key
+        #[arg(long, requires = "prefix")]
+        reverse: bool,
     },
     /// Create or replace a key in a store
     #[command(
@@ -53,8 +56,13 @@ pub enum StoreSubcommand {
         /// The value; by default, the standard input
         #[arg(allow_negative_numbers = true)]
         value: Option<OsString>,
+        /// Delete the key after this long, unless it is put again
+        #[arg(long, value_name = "SECONDS", value_parser = positive_seconds)]
+        ttl: Option<Duration>,
     },
     /// Delete a key, or all keys with a prefix, from a store
+    ///
+    /// More than 10,000 keys are deleted in parts, between which other writes go on.
     Delete {
         #[command(flatten)]
         group: GroupTarget,
@@ -153,7 +161,7 @@ pub struct LockArguments {
 
 #[derive(Args)]
 pub struct NewLimits {
-    /// The limit on the memory for keys, history and leases
+    /// The limit on the size of keys, history and leases
     #[arg(long, value_name = "BYTES")]
     quota_bytes: Option<u64>,
     /// How long history is kept; 0 means for as long as the quota allows
@@ -168,6 +176,9 @@ pub struct NewLimits {
     /// The longest TTL of a lock
     #[arg(long, value_name = "MS")]
     lock_ttl_ms_max: Option<u64>,
+    /// The most comparisons of a transaction, and operations in each of its branches
+    #[arg(long, value_name = "COUNT")]
+    operations_max: Option<u64>,
 }
 
 impl NewLimits {
@@ -178,6 +189,7 @@ impl NewLimits {
         changes.idempotency_window_ms = self.idempotency_window_ms;
         changes.idempotency_bytes_max = self.idempotency_bytes_max;
         changes.lock_ttl_ms_max = self.lock_ttl_ms_max;
+        changes.operations_max = self.operations_max;
         changes
     }
 }

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use libraft::store::{Event, EventKind, Item, Operation, OperationResult, Query, Txn, TxnResult};
-use libraft::store::{StoreStatus, VALUE_BYTES_MAX};
+use libraft::store::{KeyRange, StoreStatus, VALUE_BYTES_MAX};
 use libraft::Store;
 use serde_json::{json, Value};
 
@@ -24,19 +24,21 @@ use crate::text::{bytes_json, confirm, escaped, size};
 
 /// The exit code of `get` for a missing key. A failure has 1, and a wrong command line 2.
 const NO_SUCH_KEY: u8 = 3;
+/// All other writes wait for a deletion, so a large one is made in parts.
+const DELETED_KEYS_MAX: u64 = 10_000;
 const OUTAGE_PAUSE: Duration = Duration::from_millis(200);
 
 /// `timeout` is that of the command line.
 pub fn run(command: StoreSubcommand, timeout: Option<Duration>) -> CliResult<ExitCode> {
     match command {
-        StoreSubcommand::Get { group, keys, revision, limit, keys_only, count, local } => {
+        StoreSubcommand::Get { group, keys, revision, limit, keys_only, count, local, reverse } => {
             let query = Query::new(keys.range()).with_revision(revision).with_limit(limit);
             let query = query.with_keys_only(keys_only).with_count(count).with_local(local);
-            return get(&group, &keys, query);
+            return get(&group, &keys, query.with_reverse(reverse));
         }
         StoreSubcommand::Lock(arguments) => return lock::run(&arguments, timeout),
         StoreSubcommand::LockWatchdog => crate::os::run_watchdog(),
-        StoreSubcommand::Put { group, key, value } => put(&group, &key, value),
+        StoreSubcommand::Put { group, key, value, ttl } => put(&group, &key, value, ttl),
         StoreSubcommand::Delete { group, keys, yes } => delete(&group, &keys, yes),
         StoreSubcommand::Watch { group, keys, after } => watch(&group, &keys, after),
         StoreSubcommand::Leases(group) => leases::list(&group),
@@ -83,7 +85,12 @@ fn get(group: &GroupTarget, keys: &Keys, query: Query) -> CliResult<ExitCode> {
     Ok(if page.count == 0 && !keys.prefix { NO_SUCH_KEY.into() } else { ExitCode::SUCCESS })
 }
 
-fn put(group: &GroupTarget, key: &OsString, value: Option<OsString>) -> CliResult<()> {
+fn put(
+    group: &GroupTarget,
+    key: &OsString,
+    value: Option<OsString>,
+    ttl: Option<Duration>,
+) -> CliResult<()> {
     let store = attach(group)?;
     let mut input = Vec::new();
     if value.is_none() {
@@ -92,8 +99,11 @@ fn put(group: &GroupTarget, key: &OsString, value: Option<OsString>) -> CliResul
             return Err(format!("the input exceeds the {VALUE_BYTES_MAX} bytes of a value").into());
         }
     }
-    let put =
-        Operation::put(key.as_encoded_bytes(), value.map_or(input, OsString::into_encoded_bytes));
+    let value = value.map_or(input, OsString::into_encoded_bytes);
+    let put = match ttl {
+        Some(ttl) => Operation::put_with_ttl(key.as_encoded_bytes(), value, ttl),
+        None => Operation::put(key.as_encoded_bytes(), value),
+    };
     let revision = write(&store, put)?.revision;
     if group.target.json {
         println!("{}", json!({ "revision": revision }));
@@ -112,14 +122,35 @@ fn delete(group: &GroupTarget, keys: &Keys, yes: bool) -> CliResult<()> {
             return Err("nothing was deleted".into());
         }
     }
-    let TxnResult { results, revision, .. } = write(&store, Operation::Delete(keys.range()))?;
-    let [OperationResult::Delete(count)] = results[..] else { return Err("no result".into()) };
+    let mut count = 0;
+    let revision = loop {
+        let part = first_part(&store, keys)?;
+        let is_last = part.is_none();
+        let deletion = Operation::Delete(part.unwrap_or_else(|| keys.range()));
+        let TxnResult { results, revision, .. } = write(&store, deletion)?;
+        let [OperationResult::Delete(keys)] = results[..] else { return Err("no result".into()) };
+        count += keys;
+        if is_last {
+            break revision;
+        }
+    };
     if group.target.json {
         println!("{}", json!({ "deleted": count, "revision": revision }));
     } else {
         println!("keys deleted: {count}; the revision is {revision}");
     }
     Ok(())
+}
+
+/// The range of the first keys, if there are too many for one deletion.
+fn first_part(store: &Store, keys: &Keys) -> CliResult<Option<KeyRange>> {
+    if !keys.prefix {
+        return Ok(None);
+    }
+    let query = Query::new(keys.range()).with_keys_only(true).with_limit(DELETED_KEYS_MAX + 1);
+    let page = store.range(query).wait()?;
+    let end = page.items.get(DELETED_KEYS_MAX as usize);
+    Ok(end.map(|end| KeyRange::between(keys.key.as_encoded_bytes(), &end.key)))
 }
 
 /// Uses an idempotency key, so that the write survives a change of leader. If the table of those is
@@ -181,7 +212,9 @@ fn status(group: &GroupTarget, limits: &NewLimits) -> CliResult<()> {
     }
     let status = store.status().wait()?;
     if group.target.json {
-        println!("{}", serde_json::to_string(&status)?);
+        let mut object = serde_json::to_value(status)?;
+        object["limits"]["operations_max"] = status.limits.operations_max.into();
+        println!("{object}");
         return Ok(());
     }
     let StoreStatus { revision, compacted_revision, keys, leases, watchers, limits, .. } = status;
@@ -189,13 +222,16 @@ fn status(group: &GroupTarget, limits: &NewLimits) -> CliResult<()> {
     let history = size(status.history_bytes);
     println!("revision {revision}, compacted up to {compacted_revision}");
     println!("{keys} keys, {leases} leases, {watchers} watchers on this node");
-    println!("memory: {used} of {}, including {history} of history", size(limits.quota_bytes));
+    println!("size: {used} of {}, including {history} of history", size(limits.quota_bytes));
     let count = status.idempotency_keys;
     let used = size(status.idempotency_bytes);
     println!("idempotency keys: {count}, in {used} of {}", size(limits.idempotency_bytes_max));
     println!(
-        "history_ms {}, idempotency_window_ms {}, lock_ttl_ms_max {}",
-        limits.history_ms, limits.idempotency_window_ms, limits.lock_ttl_ms_max
+        "history_ms {}, idempotency_window_ms {}, lock_ttl_ms_max {}, operations_max {}",
+        limits.history_ms,
+        limits.idempotency_window_ms,
+        limits.lock_ttl_ms_max,
+        limits.operations_max
     );
     Ok(())
 }

@@ -182,7 +182,7 @@ fn a_full_store_accepts_writes_after_a_deletion_or_with_higher_limits() {
     operator.sees_alert(1, "LibraftStoreAlmostFull");
     operator.sees_kind(1, "store_full");
     operator.types(1, "store", "of 1.0 MiB");
-    operator.types(1, "get --prefix cache/", "cache/0");
+    operator.types(1, "get --prefix cache/ --keys-only --limit 100", "cache/0");
     operator.types(1, "delete --prefix cache/", "keys deleted");
     operator.types(1, &format!("put large {}", "x".repeat(32 << 10)), "");
     operator.types(1, "health", "");

@@ -58,6 +58,19 @@ impl Group {
         Group { node, handle }
     }
 
+    pub(crate) fn backup_keys(&self) -> Arc<[crate::BackupKey]> {
+        self.handle.backup_keys()
+    }
+
+    internal! {
+        /// What counts a failure that the state machine has returned as a result. It does not keep
+        /// the group.
+        fn failure_counter(&self) -> impl FnOnce(Code) + Send + 'static {
+            let metrics = self.handle.metrics.clone();
+            move |code| metrics.count_failure(code)
+        }
+    }
+
     /// The id of the group.
     pub fn group_id(&self) -> GroupId {
         self.handle.options.group_id
@@ -439,8 +452,11 @@ impl Group {
         self.node.timers()
     }
 
-    pub(crate) fn options(&self) -> &crate::GroupOptions {
-        &self.handle.options
+    internal! {
+        /// The options with which it was started.
+        fn options(&self) -> &crate::GroupOptions {
+            &self.handle.options
+        }
     }
 
     /// The generation with which a catalog has started the group; 0 if the program has.

@@ -67,7 +67,20 @@ impl Node {
                 control::serve(node, stream, admitted);
             }
         }));
-        Node { inner: Arc::new(NodeOwner { handle }) }
+        Node { inner: Arc::new(NodeOwner { handle, closes_it: true }) }
+    }
+
+    internal! {
+        /// Its id, and the incarnation of its data directory.
+        fn directory_identity(&self) -> (NodeId, crate::Uuid) {
+            let identity = self.handle().identity();
+            (identity.node_id, identity.incarnation)
+        }
+    }
+
+    /// For the library's own tasks: it does not keep the node open.
+    pub(crate) fn borrowed(handle: Arc<NodeHandle>) -> Node {
+        Node { inner: Arc::new(NodeOwner { handle, closes_it: false }) }
     }
 
     /// The handle of a node that a simulator runs. Do not make blocking calls on it: no thread
@@ -187,10 +200,12 @@ impl Node {
         self.inner.handle.set_credentials(credentials)
     }
 
-    /// Replaces the option `backup_key` of a running group. For `raftctl serve`.
+    /// Replaces the option `backup_key` of all groups, also of those that start later. For
+    /// `raftctl serve`.
     #[doc(hidden)]
-    pub fn set_backup_key(&self, group_id: GroupId, keys: &str) -> Result<()> {
-        self.handle().set_backup_keys(group_id, BackupKey::parse_list(keys)?)
+    pub fn set_backup_key(&self, keys: &str) -> Result<()> {
+        self.handle().set_backup_keys(BackupKey::parse_list(keys)?);
+        Ok(())
     }
 
     /// Takes over a connection from another node that the program has accepted, for example on the
@@ -428,11 +443,12 @@ fn check_named(node_id: NodeId, options: &GroupOptions) -> Result<()> {
 /// Begins to close the node when the last clone is dropped.
 pub(super) struct NodeOwner {
     pub handle: Arc<NodeHandle>,
+    closes_it: bool,
 }
 
 impl Drop for NodeOwner {
     fn drop(&mut self) {
-        if !self.handle.is_forked() {
+        if self.closes_it && !self.handle.is_forked() {
             self.handle.begin_close();
         }
     }

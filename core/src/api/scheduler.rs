@@ -184,6 +184,15 @@ impl Scheduler {
         self.spawn_in(Lane::Task, work)
     }
 
+    /// Like [`spawn_blocking`](Scheduler::spawn_blocking), on one of the threads that read the
+    /// files of stores.
+    pub fn spawn_key_read<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Pending<'static, T> {
+        self.spawn_in(Lane::KeyRead, work)
+    }
+
     /// Like [`spawn_blocking`](Scheduler::spawn_blocking), on one of the threads of a lane.
     pub(crate) fn spawn_in<T: Send + 'static>(
         &self,

@@ -38,6 +38,8 @@ pub struct Agent {
     pub timeout: Duration,
     pub started_at: Instant,
     pub surveyor: Surveyor,
+    /// The version with which every new group begins at least.
+    pub machine_version_min: u64,
     /// The catalog's `backup_to`, as the program has given it.
     pub backup_to: Option<Arc<dyn Storage>>,
     /// The same, with calls that block only for a bounded time.
@@ -126,6 +128,7 @@ impl Agent {
             scheduler,
             applied,
             timeout,
+            machine_version_min: 0,
             backup_to,
             archive,
             caught_up: Default::default(),

@@ -13,7 +13,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::runtime::Lane;
 use crate::store::waiting::unless;
 use crate::types::charter::{Generation, GENERATION_MAX};
-use crate::{BackupKey, Code, Error, GroupId, Pending, ProblemKind, Result, Role};
+use crate::{Code, Error, GroupId, Pending, ProblemKind, Result, Role};
 
 /// No clock and no archive may claim a higher generation, or they could use all of them up.
 pub const CLOCK_GENERATION_MAX: Generation = GENERATION_MAX / 2;
@@ -58,11 +58,11 @@ impl Agent {
         work: impl FnOnce(Archive<'_>) -> Result<T> + Send + 'static,
     ) -> Pending<'static, T> {
         let storage = self.archive.clone();
-        let keys = BackupKey::parse_list(&self.group.options().backup_key);
+        let keys = self.group.backup_keys();
         self.scheduler.spawn_in(lane, move || {
             let message = "the catalog has no archive: give its options `backup_to`";
             let storage = storage.ok_or(Error::rejected(Code::InvalidArgument, message))?;
-            work(Archive::new(&*storage).with_keys(&keys?))
+            work(Archive::new(&*storage).with_keys(&keys))
         })
     }
 

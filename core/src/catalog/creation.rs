@@ -131,6 +131,7 @@ impl Agent {
     async fn charter(&self, spec: &GroupSpec, intent: CreationIntent) -> Result<Charter> {
         let GroupSpec { group_id, members, mut data, mut machine_version, backup, .. } =
             spec.clone();
+        machine_version = machine_version.max(self.machine_version_min);
         let members = checked(members)?;
         let source = if backup.is_empty() {
             None

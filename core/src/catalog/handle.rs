@@ -11,8 +11,10 @@ use super::calls::HANDLER_NAME;
 use super::creation::CreationIntent;
 use super::group::{CatalogGroup, DeferredFactory, GroupSpec};
 use super::machine::{AppliedCatalog, CatalogMachine};
-use super::replicas::Replicas;
+use super::replicas::{Factory, Replicas};
+use super::stores::StoreFactory;
 use crate::runtime::ProgramHandler;
+use crate::store::command::MACHINE_VERSION;
 use crate::store::waiting::{detach, unless, Deadline};
 use crate::{
     Change, Code, Error, Group, GroupId, GroupOptions, Machine, Node, NodeId, Pending,
@@ -46,12 +48,31 @@ impl Catalog {
     /// needs no backup, and has none.
     ///
     /// **Errors**: those of [`Node::start_group`]; `GroupExists` if the node has a catalog;
-    /// `InvalidArgument` for `restore_from`.
+    /// `InvalidArgument` for `restore_from` and `store_directory`.
     pub fn start(
         node: &Node,
         options: GroupOptions,
         factory: impl DeferredFactory,
     ) -> Result<Catalog> {
+        Catalog::start_with(node, options, Factory::Program(Arc::new(factory)))
+    }
+
+    /// Like [`Catalog::start`], for a catalog whose groups are all [stores](crate::Store). Reach
+    /// one by its group id, with [`Store::connect`](crate::Store::connect), which follows it as it
+    /// moves. A client key opens every store.
+    ///
+    /// The stores get the catalog's `options`. With `store_directory`, each has a folder of its own
+    /// in that, unless its `data` begins with `memory`.
+    pub fn start_stores(node: &Node, options: GroupOptions) -> Result<Catalog> {
+        let factory = Factory::Stores(Arc::new(StoreFactory::new(node, &options)?));
+        Catalog::start_with(node, GroupOptions { store_directory: None, ..options }, factory)
+    }
+
+    fn start_with(node: &Node, options: GroupOptions, factory: Factory) -> Result<Catalog> {
+        if options.store_directory.is_some() {
+            let message = "`store_directory` is only for a catalog of stores";
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
         if options.restore_from.is_some() {
             let message = "a catalog cannot have `restore_from`: start it with `backup_to`, and \
                            bring its groups back with `raftctl restore --all`";
@@ -73,9 +94,13 @@ impl Catalog {
         let machine = CatalogMachine { applied: applied.clone(), _handlers: handlers };
         let machine = Machine::in_memory(machine).on_reserved_threads().private();
         let group = node.start_group(options, machine)?;
-        let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, archive));
+        let mut agent = Agent::new(handle.clone(), group, scheduler, applied, archive);
+        if let Factory::Stores(_) = factory {
+            agent.machine_version_min = MACHINE_VERSION;
+        }
+        let agent = Arc::new(agent);
         started.get_or_init(|| Arc::downgrade(&agent));
-        let replicas = Replicas::new(agent.clone(), Arc::new(factory));
+        let replicas = Replicas::new(agent.clone(), factory);
         detach(&agent.scheduler, replicas.run());
         Ok(Catalog(agent))
     }

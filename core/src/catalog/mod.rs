@@ -55,6 +55,7 @@ pub(crate) mod rebuild;
 
 mod calls;
 mod replicas;
+mod stores;
 
 mod creation;
 mod restore;

@@ -24,6 +24,7 @@ use super::archive::{begin_noting, watch_missing};
 use super::due::DueQueue;
 use super::group::{CatalogGroup, DeferredFactory};
 use super::state::{CatalogCommand, CatalogState, Eviction, GroupRecord};
+use super::stores::StoreFactory;
 use super::{placement, probe, survey};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{call_program, MachineError, MachineResult, Reply};
@@ -67,10 +68,17 @@ fn id_in_use(agent: &Agent, group_id: GroupId, generation: Generation) -> Proble
     ProblemKind::IdInUse.with(detail)
 }
 
+/// What supplies the state machines of a catalog's groups.
+#[derive(Clone)]
+pub enum Factory {
+    Program(Arc<dyn DeferredFactory>),
+    Stores(Arc<StoreFactory>),
+}
+
 #[derive(Clone)]
 pub struct Replicas {
     agent: Arc<Agent>,
-    factory: Arc<dyn DeferredFactory>,
+    factory: Factory,
     /// The replicas that the node holds no longer wait for the catalog to catch up.
     has_waited: Arc<Latch>,
     /// The evictions that lack only their report, by index. Deleting such a replica again would
@@ -89,7 +97,7 @@ enum ReplicaStep {
 }
 
 impl Replicas {
-    pub fn new(agent: Arc<Agent>, factory: Arc<dyn DeferredFactory>) -> Replicas {
+    pub fn new(agent: Arc<Agent>, factory: Factory) -> Replicas {
         Replicas { agent, factory, has_waited: Arc::default(), unreported: Arc::default() }
     }
 
@@ -323,9 +331,18 @@ impl Replicas {
             }
             agent.node.check_not_barred(group_id)?;
             let group = record.to_public(group_id);
+            let factory = match factory {
+                Factory::Program(factory) => factory,
+                Factory::Stores(stores) => {
+                    let (options, machine, member) = stores.start(&group)?;
+                    let group = replicas.start_with(group_id, &record, Ok((options, machine)))?;
+                    drop(sender.send(group.map_or(Ok(()), |group| member.serve(group))));
+                    return Ok(());
+                }
+            };
             let caller = agent.node.caller_for_files(group_id);
             let reply = Reply::new(move |answer| {
-                drop(sender.send(replicas.start_with(group_id, &record, answer)));
+                drop(sender.send(replicas.start_with(group_id, &record, answer).map(drop)));
             });
             call_program(&caller, || factory.request_start(group, reply));
             Ok(())
@@ -334,12 +351,13 @@ impl Replicas {
         started.await.unwrap_or_else(|lost| Err(callback_failed("start", lost.into())))
     }
 
+    /// `None` if the replica is no longer wanted.
     fn start_with(
         &self,
         group_id: GroupId,
         record: &GroupRecord,
         answer: MachineResult<(GroupOptions, Machine)>,
-    ) -> Result<()> {
+    ) -> Result<Option<Group>> {
         let (options, machine) = answer.map_err(|error| callback_failed("start", error))?;
         check_options(group_id, &options, &self.agent)?;
         let options = with_backups(options, &record.charter, &self.agent);
@@ -347,10 +365,11 @@ impl Replicas {
         if self.agent.applied.ended.is_set()
             || self.reason_to_stop(group_id, record.charter.generation).is_some()
         {
-            return Ok(());
+            return Ok(None);
         }
         let charter = record.charter_for(self.agent.node_id());
-        self.agent.node.start_group(options, Some(charter), machine).map(drop)
+        let group = self.agent.node.start_group(options, Some(charter), machine)?;
+        Ok(Some(Group::new(self.agent.node.clone(), group)))
     }
 
     /// Fails, and so is repeated, until the program runs the group itself, and the catalog does not
@@ -432,9 +451,14 @@ impl Replicas {
                 drop(guard);
                 drop(sender.send(answer));
             });
-            call_program(&caller, || {
-                factory.request_delete(group, reply.of_caller(caller.clone()))
-            });
+            match factory {
+                Factory::Program(factory) => {
+                    call_program(&caller, || {
+                        factory.request_delete(group, reply.of_caller(caller.clone()))
+                    });
+                }
+                Factory::Stores(stores) => reply.send(stores.delete(&group).map_err(Into::into)),
+            }
             Ok(())
         };
         self.agent.scheduler.spawn_blocking(request).await?;

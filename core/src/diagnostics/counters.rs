@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::os::lock::Mutex;
-use crate::types::error::{Error, Outcome};
+use crate::types::error::{Code, Error, Outcome};
 
 /// One in this many calls is timed.
 pub const SAMPLED_EVERY: u64 = 64;
@@ -97,13 +97,20 @@ impl GroupMetrics {
                     Outcome::Unknown => counters.unknown.fetch_add(1, Ordering::Relaxed),
                     _ => counters.rejected.fetch_add(1, Ordering::Relaxed),
                 };
-                *counters.failures.lock().entry(error.code.number()).or_default() += 1;
             }
+            self.count_failure(error.code);
         }
         if succeeded > 0 {
             for counters in self.counters() {
                 counters.succeeded.fetch_add(succeeded, Ordering::Relaxed);
             }
+        }
+    }
+
+    /// A store also counts the writes that its quota refuses, which its group has completed.
+    pub fn count_failure(&self, code: Code) {
+        for counters in self.counters() {
+            *counters.failures.lock().entry(code.number()).or_default() += 1;
         }
     }
 

@@ -31,7 +31,7 @@ pub(crate) fn is_replaced(disk: &dyn Disk, path: &Path, held: &dyn File) -> bool
 }
 
 /// Whether an error says that nothing has the name.
-pub(crate) fn is_missing(error: &io::Error) -> bool {
+pub fn is_missing(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
 }
 

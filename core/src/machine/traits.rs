@@ -259,6 +259,13 @@ impl Machine {
             Machine { is_private: true, ..self }
         }
     }
+
+    internal! {
+        /// Whether it keeps its state on disk.
+        fn is_on_disk(&self) -> bool {
+            self.handler.kind() == super::MachineKind::OnDisk
+        }
+    }
 }
 
 impl<M: StateMachine> From<M> for Machine {

@@ -361,6 +361,12 @@ pub struct GroupOptions {
     /// keys may follow it, separated by spaces, and serve only for reading. Without the key, no
     /// backup can be restored.
     pub backup_key: String,
+    /// Experimental, and for a store only: keeps its keys in a file in this directory, instead of
+    /// in memory. The directory is created if it does not exist. Members may differ in this option,
+    /// but one that has joined its group must be emptied before it adds or drops it.
+    pub store_directory: Option<PathBuf>,
+    /// How much of that file a store keeps in its own memory. The system caches the rest.
+    pub store_cache_bytes: u64,
 }
 
 /// Keys must not appear in logs, so this shows only what identifies the group.
@@ -423,6 +429,8 @@ impl Default for GroupOptions {
             retained_backup_days: 0,
             backup_retention_ms: 0,
             backup_key: String::new(),
+            store_directory: None,
+            store_cache_bytes: 16 << 20,
         }
     }
 }
@@ -474,6 +482,7 @@ ranges!(GroupOptions {
     backup_interval_ms: 1..=YEAR_MS,
     retained_backups: 0..=100_000,
     retained_backup_days: 0..=100_000,
+    store_cache_bytes: 1 << 20..=1 << 40,
 });
 
 const ID_MAX: u64 = (1 << 62) - 1;
@@ -493,6 +502,21 @@ const HANDSHAKE_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 impl NodeOptions {
     pub(crate) fn election_timeout(&self) -> Duration {
         Duration::from_millis(self.tick_ms * self.election_ticks)
+    }
+
+    internal! {
+        /// Unless it has an address, the node gets its own in `initial_members`.
+        fn listen_as_member(&mut self, group: &GroupOptions) {
+            let own = group.initial_members.iter().find(|member| member.node_id == self.node_id);
+            let is_unset = self.listen_address == NodeOptions::default().listen_address
+                && self.advertised_address.is_empty();
+            if let (Some(own), true) = (own, is_unset) {
+                self.listen_address = own.address.clone();
+                if !own.address.ends_with(":0") {
+                    self.advertised_address = own.address.clone();
+                }
+            }
+        }
     }
 
     /// The handshake timeout of a new connection. A long election timeout indicates slow links or
@@ -591,6 +615,9 @@ impl GroupOptions {
     /// Returns an error if these options are invalid. Its message says how to correct them.
     pub fn check(&self) -> Result<()> {
         self.check_ranges()?;
+        if self.store_directory.as_ref().is_some_and(|path| path.as_os_str().is_empty()) {
+            return Err(invalid("`store_directory` is empty: name a directory, or omit it"));
+        }
         if self.pending_bytes_max < self.proposal_bytes_max {
             return Err(invalid(format!(
                 "`pending_bytes_max` is {}, but must be at least `proposal_bytes_max`, which is {}: else the largest \

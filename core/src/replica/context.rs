@@ -71,6 +71,7 @@ impl<C> Context<C> {
 
     /// Adds what a recovery needs to rebuild the catalog.
     fn meta_record(&mut self) -> Record {
+        self.meta.has_on_disk_machine = self.has_on_disk_machine();
         if let Some(charter) = &self.options.charter {
             self.meta.catalog = charter.catalog;
             self.meta.data = charter.data.clone();
@@ -90,7 +91,11 @@ impl<C> Context<C> {
     /// Records the last entry that an on-disk state machine must have applied to cover the
     /// compacted log. This must precede the compaction record: after a crash between the two, the
     /// replica requests a snapshot instead of mistaking an old state for a complete one.
-    pub fn record_last_user_index(&mut self, last_user_index: Option<Index>) {
+    ///
+    /// `last_user_index` is that of the snapshot at `index`. A member of a store may be of another
+    /// kind than the one that has taken it.
+    pub fn record_last_user_index(&mut self, last_user_index: Option<Index>, index: Index) {
+        let last_user_index = self.has_on_disk_machine().then(|| last_user_index.unwrap_or(index));
         if self.meta.last_user_index != last_user_index {
             self.meta.last_user_index = last_user_index;
             self.record_meta();

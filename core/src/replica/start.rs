@@ -72,10 +72,25 @@ pub fn examine<'a, C>(
     let has_begun = group.compacted_index > 0 || !group.membership.is_empty();
     let has_formation = !cx.meta.formation.is_nil() || cx.meta.is_source();
     if has_formation && (has_begun || cx.meta.initial_nodes.is_empty()) {
-        Ok(LoggedGroup::Formed(group))
+        check_kind(cx).map(|()| LoggedGroup::Formed(group))
     } else {
         begin(cx)
     }
+}
+
+/// An option that was forgotten must not load a store that is larger than the memory.
+fn check_kind<C>(cx: &Context<C>) -> Result<()> {
+    if !cx.options.is_built_in || cx.meta.has_on_disk_machine == cx.has_on_disk_machine() {
+        return Ok(());
+    }
+    let (place, option) =
+        if cx.meta.has_on_disk_machine { ("on disk", "with") } else { ("in memory", "without") };
+    let message = format!(
+        "this member keeps the store of group {} {place}: start it {option} `store_directory`. To \
+         change that, empty one member at a time while the others serve, or restore a backup",
+        cx.group_id()
+    );
+    Err(Error::rejected(Code::InvalidArgument, message))
 }
 
 fn check_identity<C>(cx: &Context<C>) -> Result<()> {

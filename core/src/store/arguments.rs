@@ -1,5 +1,7 @@
 //! Copies the arguments of calls, and builds their errors.
 
+use std::path::PathBuf;
+
 use crate::{Bytes, Code, Error};
 
 pub(super) fn invalid(message: impl Into<String>) -> Error {
@@ -20,4 +22,11 @@ pub(super) fn copied(bytes: impl AsRef<[u8]>) -> Bytes {
 pub(super) fn quoted(key: &[u8]) -> String {
     let shown = &key[..key.len().min(64)];
     format!("'{}{}'", shown.escape_ascii(), if shown.len() < key.len() { "..." } else { "" })
+}
+
+/// The process may change its working directory later.
+pub(crate) fn absolute(directory: PathBuf) -> Result<PathBuf, Error> {
+    std::path::absolute(&directory).map_err(|error| {
+        Error::from_io("resolve", format_args!("'{}'", directory.display()), &error)
+    })
 }

@@ -10,6 +10,10 @@ use crate::{Bytes, Code, Error, Index, Outcome, Result};
 /// Begins every command. The first byte occurs in no UTF-8 text, and the second is the format.
 const MAGIC: [u8; 2] = [0xF7, 2];
 
+/// The `machine_version` of a store. 1 adds reverse reads and puts with a TTL to transactions, and
+/// `operations_max` to the limits.
+pub(crate) const MACHINE_VERSION: u64 = 1;
+
 /// An entry of a store's log. Programs need this type only to inspect the log: see
 /// [`Store::start_with`](super::Store::start_with).
 ///
@@ -110,6 +114,20 @@ impl Command {
         check_size(data.len()).map(|()| data)
     }
 
+    /// **Errors**: `Unsupported` if some members would not understand it under this version.
+    pub(super) fn in_version(self, machine_version: u64) -> Result<Command> {
+        let is_known = machine_version >= MACHINE_VERSION
+            || match &self {
+                Command::Txn { txn, .. } => txn.is_of_first_version(),
+                Command::SetLimits(changes) => changes.operations_max.is_none(),
+                _ => true,
+            };
+        let message =
+            "a put with a TTL, a reverse read in a transaction and `operations_max` work \
+                       only once all members of the store are upgraded from 1.0.0-rc.1";
+        is_known.then_some(self).ok_or_else(|| Error::rejected(Code::Unsupported, message))
+    }
+
     fn check(&self) -> Result<()> {
         match self {
             Command::Txn { txn, .. } => txn.check(),
@@ -131,6 +149,12 @@ impl Response {
             let error = if is_outcome_unknown { Error::unknown } else { Error::rejected };
             error(Code::from_number(code).unwrap_or(Code::Internal), message)
         })
+    }
+
+    /// The code of a result that is a refusal. It decodes no other.
+    pub(super) fn refusal_code(result: &[u8]) -> Option<Code> {
+        let refusal: EncodedError = decode(result.strip_prefix(&[1])?)?;
+        Code::from_number(refusal.code)
     }
 
     pub(super) fn encode(response: Result<Response>) -> Bytes {
@@ -177,6 +201,10 @@ fn encode_after(prefix: &[u8], value: &impl Serialize) -> Bytes {
 
 /// `None` unless `bytes` are exactly one value.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    decode_borrowed(bytes)
+}
+
+pub(super) fn decode_borrowed<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
 }

@@ -9,12 +9,13 @@ use std::time::Duration;
 use super::client::{closed, while_open, Extract, Remote, SharedDirectory, StoreClient};
 use super::command::unexpected_answer;
 use super::lock::{holder, Contender};
-use super::member::StoreMember;
+use super::member::{disk_of, StoreMember};
 use super::request::{content, Freshness, StoreAnswer, StoreRequest, WriteKind};
 use super::state::lease_ended;
 use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Lock};
 use super::{Cursor, EventPage, LimitChanges, StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Response, Revision};
+use crate::disk::Disk;
 use crate::{CallLimits, Endpoints};
 use crate::{
     Code, Error, Group, GroupId, GroupOptions, Health, Machine, Node, NodeOptions, Pending, Result,
@@ -132,20 +133,33 @@ impl Store {
     ///
     /// **Errors**: those of [`Node::start_group`].
     pub fn start(node: &Node, options: GroupOptions) -> Result<Store> {
-        Store::start_with(node, options, Machine::concurrent)
+        Store::start_with(node, options, StoreMachine::into_machine)
     }
 
     /// Like [`Store::start`], but `wrap` puts a state machine of the program around the store's,
-    /// for example to record its entries. It must pass on every call.
+    /// for example to record its entries. It must be of the same kind, and pass on every call.
     pub fn start_with(
         node: &Node,
         options: GroupOptions,
         wrap: impl FnOnce(StoreMachine) -> Machine,
     ) -> Result<Store> {
-        let timeout = Duration::from_millis(options.proposal_timeout_ms);
-        let scheduler = node.scheduler()?;
-        let member = StoreMember::start(node, options, false, wrap)?;
-        Ok(Store::new(StoreClient::of_member(scheduler, timeout, member), None))
+        let disk = disk_of(&options)?;
+        Store::start_on(node, options, disk, wrap)
+    }
+
+    internal! {
+        /// For a simulator, whose `disk` takes the place of `store_directory`.
+        fn start_on(
+            node: &Node,
+            options: GroupOptions,
+            disk: Option<Arc<dyn Disk>>,
+            wrap: impl FnOnce(StoreMachine) -> Machine,
+        ) -> Result<Store> {
+            let timeout = Duration::from_millis(options.proposal_timeout_ms);
+            let scheduler = node.scheduler()?;
+            let member = StoreMember::start(node, options, disk, false, wrap)?;
+            Ok(Store::new(StoreClient::of_member(scheduler, timeout, member), None))
+        }
     }
 
     /// Completes when this member has caught up with the leader, and serves.
@@ -224,6 +238,16 @@ impl Store {
         lease: LeaseId,
     ) -> Pending<'static, Revision> {
         self.transact(Operation::put_with_lease(key, value, lease).into(), |done| Ok(done.revision))
+    }
+
+    /// Executes [`Operation::put_with_ttl`]. Returns the revision of the change.
+    pub fn put_with_ttl(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+        ttl: Duration,
+    ) -> Pending<'static, Revision> {
+        self.transact(Operation::put_with_ttl(key, value, ttl).into(), |done| Ok(done.revision))
     }
 
     /// Deletes a key. Returns whether it existed.

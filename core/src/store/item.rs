@@ -41,7 +41,7 @@ impl Item {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Page {
-    /// In ascending order of their keys, compared as bytes.
+    /// In the order of their keys, compared as bytes: ascending, unless the read was in reverse.
     pub items: Vec<Item>,
     /// The number of items. If the read has asked for a count, the keys beyond the limit are
     /// included.

@@ -23,7 +23,8 @@
 //!
 //! `docs/guides/store.md` has the guarantees, their limits, and recipes.
 //!
-//! The store is an ordinary [`ConcurrentStateMachine`](crate::ConcurrentStateMachine).
+//! The store is an ordinary [`ConcurrentStateMachine`](crate::ConcurrentStateMachine), or with
+//! `store_directory` an [`OnDiskStateMachine`](crate::OnDiskStateMachine).
 
 // Time and threads come from the `Scheduler`, so the simulator runs this code unchanged.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
@@ -55,12 +56,15 @@ pub use lease::{Lease, Renewal};
 pub use lock::{Lock, LockOptions};
 pub use member::{StoreMachine, StoreSnapshot};
 pub use range::{KeyRange, Query, KEY_BYTES_MAX};
-pub use status::{LeaseInfo, LimitChanges, Limits, StoreStatus, TTL_MAX, TTL_MIN};
+pub use status::{LeaseInfo, LimitChanges, Limits, StoreStatus, OPERATIONS_MAX, TTL_MAX, TTL_MIN};
 pub use txn::{
-    Compare, Operation, OperationResult, Relation, Target, Txn, TxnResult, OPERATIONS_MAX,
-    RESULT_BYTES_MAX, TXN_BYTES_MAX, VALUE_BYTES_MAX,
+    Compare, Operation, OperationResult, Relation, Target, Txn, TxnResult, RESULT_BYTES_MAX,
+    TXN_BYTES_MAX, VALUE_BYTES_MAX,
 };
 pub use watch::Watch;
+
+pub(crate) use arguments::absolute;
+pub(crate) use member::{delete_file, NewMember};
 
 use arguments::{copied, invalid, quoted, without_effect};
 use item::{Cursor, EventPage};

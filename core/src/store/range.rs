@@ -1,5 +1,7 @@
 //! Ranges of keys, and reads of them.
 
+use std::ops::Bound;
+
 use serde::{Deserialize, Serialize};
 
 use super::{copied, invalid, quoted, Revision};
@@ -66,19 +68,28 @@ impl KeyRange {
         start
     }
 
-    /// The part of the range that follows `key`, which is in it.
-    pub(super) fn after(&self, key: &[u8]) -> KeyRange {
-        let start = Bytes::from([key, &[0]].concat());
-        let end = match self {
-            KeyRange::Key(_) => Some(start.clone()),
-            KeyRange::Prefix(prefix) => (prefix.iter().rposition(|byte| *byte < u8::MAX))
-                .map(|last| [&prefix[..last], &[prefix[last] + 1]].concat().into()),
-            KeyRange::Between(_, end) => Some(end.clone()),
-            KeyRange::From(_) => None,
-        };
-        match end {
-            Some(end) => KeyRange::Between(start, end),
-            None => KeyRange::From(start),
+    /// Its start, which is inclusive, and its end.
+    pub(super) fn bounds(&self) -> (Bytes, Bound<Bytes>) {
+        match self.clone() {
+            KeyRange::Key(key) => (key.clone(), Bound::Included(key)),
+            KeyRange::Prefix(prefix) => {
+                let last = prefix.iter().rposition(|byte| *byte < u8::MAX);
+                let end = last.map(|last| [&prefix[..last], &[prefix[last] + 1]].concat().into());
+                (prefix, end.map_or(Bound::Unbounded, Bound::Excluded))
+            }
+            KeyRange::Between(start, end) => (start, Bound::Excluded(end)),
+            KeyRange::From(start) => (start, Bound::Unbounded),
+        }
+    }
+
+    /// The part of the range that is read after `key`, which is in it.
+    pub(super) fn after(&self, key: &[u8], is_reverse: bool) -> KeyRange {
+        let next = Bytes::from([key, &[0]].concat());
+        match self.bounds() {
+            (start, _) if is_reverse => KeyRange::Between(start, copied(key)),
+            (_, Bound::Included(_)) => KeyRange::Between(next.clone(), next),
+            (_, Bound::Excluded(end)) => KeyRange::Between(next, end),
+            (_, Bound::Unbounded) => KeyRange::From(next),
         }
     }
 
@@ -100,6 +111,7 @@ impl KeyRange {
 
 /// A read of a range. By default it is linearizable, and returns every item with its value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "EncodedQuery", into = "EncodedQuery")]
 #[non_exhaustive]
 pub struct Query {
     /// The keys to read.
@@ -115,12 +127,41 @@ pub struct Query {
     /// Reads what this member has applied, without asking the leader. The result may be stale, and
     /// after a restart older than an earlier one. Ignored within a transaction.
     pub local: bool,
+    /// Returns the items in descending order, so that a limit keeps the last keys of the range.
+    pub reverse: bool,
+}
+
+/// A query without `reverse` has the bytes that 1.0.0-rc.1 knows, and that refuses any other.
+#[derive(Serialize, Deserialize)]
+struct EncodedQuery {
+    range: KeyRange,
+    revision: Revision,
+    limit: u64,
+    keys_only: bool,
+    count: bool,
+    mode: QueryMode,
+}
+
+#[derive(Serialize, Deserialize)]
+enum QueryMode {
+    Forward,
+    LocalForward,
+    Reverse,
+    LocalReverse,
 }
 
 impl Query {
     /// A linearizable read of all items in `range`.
     pub fn new(range: KeyRange) -> Query {
-        Query { range, revision: 0, limit: 0, keys_only: false, count: false, local: false }
+        Query {
+            range,
+            revision: 0,
+            limit: 0,
+            keys_only: false,
+            count: false,
+            local: false,
+            reverse: false,
+        }
     }
 
     /// Sets `revision`.
@@ -146,6 +187,33 @@ impl Query {
     /// Sets `local`.
     pub fn with_local(self, local: bool) -> Query {
         Query { local, ..self }
+    }
+
+    /// Sets `reverse`.
+    pub fn with_reverse(self, reverse: bool) -> Query {
+        Query { reverse, ..self }
+    }
+}
+
+impl From<Query> for EncodedQuery {
+    fn from(query: Query) -> EncodedQuery {
+        let Query { range, revision, limit, keys_only, count, local, reverse } = query;
+        let mode = match (local, reverse) {
+            (false, false) => QueryMode::Forward,
+            (true, false) => QueryMode::LocalForward,
+            (false, true) => QueryMode::Reverse,
+            (true, true) => QueryMode::LocalReverse,
+        };
+        EncodedQuery { range, revision, limit, keys_only, count, mode }
+    }
+}
+
+impl From<EncodedQuery> for Query {
+    fn from(encoded: EncodedQuery) -> Query {
+        let EncodedQuery { range, revision, limit, keys_only, count, mode } = encoded;
+        let local = matches!(mode, QueryMode::LocalForward | QueryMode::LocalReverse);
+        let reverse = matches!(mode, QueryMode::Reverse | QueryMode::LocalReverse);
+        Query { range, revision, limit, keys_only, count, local, reverse }
     }
 }
 

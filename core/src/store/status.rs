@@ -13,6 +13,8 @@ use crate::{Bytes, Index, Result};
 pub const TTL_MIN: Duration = Duration::from_millis(TTL_MS_MIN);
 /// The longest TTL of a lease: one year.
 pub const TTL_MAX: Duration = Duration::from_millis(YEAR_MS);
+/// The highest [`Limits::operations_max`].
+pub const OPERATIONS_MAX: usize = 65_536;
 
 const TTL_MS_MIN: u64 = 100;
 const YEAR_MS: u64 = 365 * 86_400_000;
@@ -23,7 +25,7 @@ const YEAR_MS: u64 = 365 * 86_400_000;
 #[non_exhaustive]
 pub struct Limits {
     /// Puts and new leases are refused if the keys, their history and the leases would take more
-    /// memory than this. 1 GiB by default.
+    /// than this, in memory or on disk. 1 GiB by default.
     pub quota_bytes: u64,
     /// History is compacted when it is older than this, or earlier if it takes more than half of
     /// the quota that the keys leave free. 0 means never by age. Five minutes by default.
@@ -36,6 +38,11 @@ pub struct Limits {
     /// The longest TTL of a lock. After a restore or a recovery, no lock is granted for this long.
     /// 60 seconds by default.
     pub lock_ttl_ms_max: u64,
+    /// How many comparisons a transaction may have, and how many operations in each branch. 128 by
+    /// default, and at most 65,536.
+    #[serde(skip_serializing_if = "operations_max::is_default")]
+    #[serde(deserialize_with = "operations_max::or_default")]
+    pub operations_max: u64,
 }
 
 impl Default for Limits {
@@ -46,6 +53,7 @@ impl Default for Limits {
             idempotency_window_ms: 600_000,
             idempotency_bytes_max: 256 << 20,
             lock_ttl_ms_max: 60_000,
+            operations_max: operations_max::DEFAULT,
         }
     }
 }
@@ -54,7 +62,7 @@ impl Default for Limits {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct LimitChanges {
-    /// The most memory that the keys, their history and the leases may take.
+    /// The most bytes that the keys, their history and the leases may take.
     pub quota_bytes: Option<u64>,
     /// The age at which history is compacted. 0 means never by age.
     pub history_ms: Option<u64>,
@@ -64,6 +72,9 @@ pub struct LimitChanges {
     pub idempotency_bytes_max: Option<u64>,
     /// The longest TTL of a lock.
     pub lock_ttl_ms_max: Option<u64>,
+    /// How many comparisons a transaction may have, and how many operations in each branch.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "operations_max::or_none")]
+    pub operations_max: Option<u64>,
 }
 
 /// Replaces all limits.
@@ -75,6 +86,7 @@ impl From<Limits> for LimitChanges {
             idempotency_window_ms: Some(limits.idempotency_window_ms),
             idempotency_bytes_max: Some(limits.idempotency_bytes_max),
             lock_ttl_ms_max: Some(limits.lock_ttl_ms_max),
+            operations_max: Some(limits.operations_max),
         }
     }
 }
@@ -88,6 +100,7 @@ impl Limits {
             idempotency_window_ms: new.idempotency_window_ms.unwrap_or(self.idempotency_window_ms),
             idempotency_bytes_max: new.idempotency_bytes_max.unwrap_or(self.idempotency_bytes_max),
             lock_ttl_ms_max: new.lock_ttl_ms_max.unwrap_or(self.lock_ttl_ms_max),
+            operations_max: new.operations_max.unwrap_or(self.operations_max),
         }
     }
 
@@ -96,6 +109,11 @@ impl Limits {
         check_range("`history_ms`", self.history_ms, 0..=YEAR_MS)?;
         check_range("`idempotency_window_ms`", self.idempotency_window_ms, TTL_MS_MIN..=YEAR_MS)?;
         check_range("`idempotency_bytes_max`", self.idempotency_bytes_max, 1 << 10..=1 << 46)?;
+        check_range(
+            "`operations_max`",
+            self.operations_max,
+            operations_max::DEFAULT..=OPERATIONS_MAX as u64,
+        )?;
         check_range("`lock_ttl_ms_max`", self.lock_ttl_ms_max, TTL_MS_MIN..=YEAR_MS)
     }
 }
@@ -141,6 +159,26 @@ pub struct LeaseInfo {
     pub remaining: Duration,
     /// The keys that its end will delete, in order.
     pub keys: Vec<Bytes>,
+}
+
+/// 1.0.0-rc.1 lacks this limit. It stands last wherever it is encoded, and is left out unless it
+/// was changed.
+pub(super) mod operations_max {
+    use serde::{Deserialize, Deserializer};
+
+    pub const DEFAULT: u64 = 128;
+
+    pub fn is_default(limit: &u64) -> bool {
+        *limit == DEFAULT
+    }
+
+    pub fn or_default<'a, D: Deserializer<'a>>(rest: D) -> Result<u64, D::Error> {
+        Ok(u64::deserialize(rest).unwrap_or(DEFAULT))
+    }
+
+    pub fn or_none<'a, D: Deserializer<'a>>(rest: D) -> Result<Option<u64>, D::Error> {
+        Ok(Option::deserialize(rest).unwrap_or(None))
+    }
 }
 
 pub(super) fn check_ttl(ttl_ms: u64) -> Result<()> {

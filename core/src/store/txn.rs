@@ -1,10 +1,12 @@
 //! Transactions, and their results.
 
 use std::cmp::Ordering;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::range::{check_key, check_length, KEY_BYTES_MAX};
+use super::status::{check_ttl, OPERATIONS_MAX};
 use super::{copied, invalid, quoted, KeyRange, LeaseId, Page, Query, Revision};
 use crate::{Bytes, Code, Error, Result};
 
@@ -14,8 +16,6 @@ pub const VALUE_BYTES_MAX: usize = 2 << 20;
 pub const TXN_BYTES_MAX: usize = 4 << 20;
 /// The maximum size of the items that the reads of one transaction return.
 pub const RESULT_BYTES_MAX: usize = 16 << 20;
-/// The maximum number of comparisons of a transaction, and of operations in each branch.
-pub const OPERATIONS_MAX: usize = 128;
 
 /// An atomic "if, then, else". All of its changes get the same revision. If one operation fails,
 /// the transaction changes nothing.
@@ -103,6 +103,16 @@ pub enum Operation {
         /// What to add; may be negative.
         amount: i64,
     },
+    /// Creates or replaces a key, with a new lease that nobody renews. That lease also ends when
+    /// the key is deleted or put again.
+    PutWithTtl {
+        /// The key.
+        key: Bytes,
+        /// Its new value.
+        value: Bytes,
+        /// The TTL of the lease.
+        ttl_ms: u64,
+    },
 }
 
 /// The result of a [`Txn`].
@@ -181,12 +191,27 @@ impl Txn {
             }
             check_length("an idempotency key", key, KEY_BYTES_MAX)?;
         }
-        check_count("comparisons", self.compares.len())?;
+        self.check_counts(OPERATIONS_MAX as u64)?;
         for compare in self.compares.iter() {
             check_key(&compare.key)?;
         }
         check_branch(&self.then)?;
         check_branch(&self.otherwise)
+    }
+
+    pub(super) fn check_counts(&self, max: u64) -> Result<()> {
+        check_count("comparisons", self.compares.len(), max)?;
+        check_count("operations in one branch", self.then.len().max(self.otherwise.len()), max)
+    }
+
+    /// Whether 1.0.0-rc.1 can read it.
+    pub(super) fn is_of_first_version(&self) -> bool {
+        !self.then.iter().chain(&self.otherwise).any(|operation| {
+            matches!(
+                operation,
+                Operation::PutWithTtl { .. } | Operation::Get(Query { reverse: true, .. })
+            )
+        })
     }
 
     pub(super) fn is_read_only(&self) -> bool {
@@ -259,6 +284,16 @@ impl Operation {
         Operation::Put { key: copied(key), value: copied(value), lease }
     }
 
+    /// Puts a key that is deleted after `ttl`, which has the limits of a lease's.
+    pub fn put_with_ttl(
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+        ttl: Duration,
+    ) -> Operation {
+        let ttl_ms = ttl.as_millis().try_into().unwrap_or(u64::MAX);
+        Operation::PutWithTtl { key: copied(key), value: copied(value), ttl_ms }
+    }
+
     /// Deletes one key.
     pub fn delete(key: impl AsRef<[u8]>) -> Operation {
         Operation::Delete(KeyRange::key(key))
@@ -272,40 +307,50 @@ impl Operation {
     /// The key that it creates or replaces.
     pub(super) fn put_key(&self) -> Option<&[u8]> {
         match self {
-            Operation::Put { key, .. } | Operation::Increment { key, .. } => Some(key),
+            Operation::Put { key, .. }
+            | Operation::PutWithTtl { key, .. }
+            | Operation::Increment { key, .. } => Some(key),
             Operation::Get(_) | Operation::Delete(_) => None,
         }
-    }
-
-    fn writes(&self, key: &[u8]) -> bool {
-        matches!(self, Operation::Delete(range) if range.contains(key))
-            || self.put_key() == Some(key)
     }
 
     fn check(&self) -> Result<()> {
         match self {
             Operation::Get(Query { range, .. }) | Operation::Delete(range) => range.check(),
             Operation::Put { key, value, .. } => check_key(key).and(check_value(key, value)),
+            Operation::PutWithTtl { key, value, ttl_ms } => {
+                check_key(key).and(check_value(key, value)).and(check_ttl(*ttl_ms))
+            }
             Operation::Increment { key, .. } => check_key(key),
         }
     }
 }
 
 fn check_branch(operations: &[Operation]) -> Result<()> {
-    check_count("operations in one branch", operations.len())?;
     for operation in operations {
         operation.check()?;
     }
-    // As in etcd, deleted ranges may overlap: the second deletion finds nothing.
-    for key in operations.iter().filter_map(Operation::put_key) {
-        if operations.iter().filter(|operation| operation.writes(key)).count() > 1 {
-            return Err(invalid(format!(
-                "the transaction writes the key {} twice: a revision has one change for each key",
-                quoted(key)
-            )));
-        }
+    let Some(key) = key_written_twice(operations) else { return Ok(()) };
+    Err(invalid(format!(
+        "the transaction writes the key {} twice: a revision has one change for each key",
+        quoted(key)
+    )))
+}
+
+/// As in etcd, deleted ranges may overlap: the second deletion finds nothing.
+fn key_written_twice(operations: &[Operation]) -> Option<&[u8]> {
+    if operations.len() < 2 {
+        return None;
     }
-    Ok(())
+    let mut keys = Vec::from_iter(operations.iter().filter_map(Operation::put_key));
+    keys.sort_unstable();
+    let first_in = |operation: &Operation| {
+        let Operation::Delete(range) = operation else { return None };
+        let first = keys.get(keys.partition_point(|key| *key < range.start()))?;
+        range.contains(first).then_some(*first)
+    };
+    let repeated = keys.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
+    repeated.or_else(|| operations.iter().find_map(first_in))
 }
 
 pub(super) fn check_value(key: &[u8], value: &[u8]) -> Result<()> {
@@ -321,11 +366,12 @@ pub(super) fn check_value(key: &[u8], value: &[u8]) -> Result<()> {
     Err(Error::rejected(Code::TooLarge, message))
 }
 
-fn check_count(what: &str, count: usize) -> Result<()> {
-    if count <= OPERATIONS_MAX {
+fn check_count(what: &str, count: usize, max: u64) -> Result<()> {
+    if count as u64 <= max {
         return Ok(());
     }
+    let advice = if count <= OPERATIONS_MAX { ", or raise `operations_max`" } else { "" };
     let message =
-        format!("the transaction has {count} {what}, and may have {OPERATIONS_MAX}: split it");
+        format!("the transaction has {count} {what}, and may have {max}: split it{advice}");
     Err(Error::rejected(Code::TooLarge, message))
 }

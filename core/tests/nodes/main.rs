@@ -49,4 +49,8 @@ mod snapshots;
 mod stopping;
 mod storages;
 mod store;
+#[path = "store/mod.rs"]
+#[allow(clippy::duplicate_mod)]
+mod store_on_disk;
+mod stores;
 mod supplied_connections;

@@ -117,6 +117,8 @@ pub type libraft_node_tuning = *const c_char;
 ///   of the most recent days that have one. By default 0; from 0 to 100,000.
 /// - `backup_retention_ms`: The group stays restorable to any point within this time before its
 ///   newest backup. By default 0.
+/// - `store_cache_bytes`: How much of that file a store keeps in its own memory. The system caches
+///   the rest. By default 16 MiB; from 1 MiB to 1 TiB.
 pub type libraft_group_tuning = *const c_char;
 
 /// The version of this header: 1000000 * major + 1000 * minor + patch.

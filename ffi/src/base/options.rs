@@ -1,6 +1,7 @@
 //! The options of nodes and groups: a few fields, and all others by name.
 
 use std::ffi::c_char;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use libraft::{CheckpointStore, Connector, GroupOptions, InitialMember, NodeOptions, Result};
@@ -69,12 +70,13 @@ pub struct libraft_credentials {
     pub certificate_name: *const c_char,
 }
 
-/// A part of a node that the program supplies: see libraft_experimental.h.
+/// An addition to the options of a node or a group: see libraft_experimental.h.
 pub struct libraft_extension;
 
 pub enum Extension {
     CheckpointStore(Arc<dyn CheckpointStore>),
     Connector(Arc<dyn Connector>),
+    StoreDirectory(PathBuf),
 }
 
 /// The options of a group on one node. Set `group_id`, and `initial_members` to form a new group.
@@ -109,6 +111,12 @@ pub struct libraft_group_options {
     /// the group, or cannot be read: see `raftctl restore`.
     pub backup_to: *mut libraft_storage,
     pub tuning: libraft_group_tuning,
+    /// Encrypts and authenticates the backups: see `raftctl backup-key`. Older keys may follow it,
+    /// separated by spaces, and serve only for reading. Without the key, no backup can be restored.
+    pub backup_key: *const c_char,
+    /// At most one of each kind.
+    pub extensions: *const *mut libraft_extension,
+    pub extensions_count: usize,
 }
 
 /// One of the members that form a group.
@@ -154,7 +162,7 @@ impl Input for libraft_node_options {
             for extension in
                 boundary::array(self.extensions, self.extensions_count, "`extensions`")?
             {
-                handle::get(*extension)?.add_to(&mut options)?;
+                handle::get(*extension)?.add_to_node(&mut options)?;
             }
             tune(options, self.tuning)
         }
@@ -162,15 +170,29 @@ impl Input for libraft_node_options {
 }
 
 impl Extension {
-    fn add_to(&self, options: &mut NodeOptions) -> Result<()> {
+    fn add_to_node(&self, options: &mut NodeOptions) -> Result<()> {
         let is_first = match self {
             Extension::CheckpointStore(it) => {
                 options.checkpoint_store.replace(it.clone()).is_none()
             }
             Extension::Connector(it) => options.connector.replace(it.clone()).is_none(),
+            Extension::StoreDirectory(_) => {
+                return Err(invalid("a store's directory is an extension of a group, not a node"));
+            }
         };
-        is_first.then_some(()).ok_or_else(|| invalid("`extensions` has two of one kind"))
+        check_first(is_first)
     }
+
+    fn add_to_group(&self, options: &mut GroupOptions) -> Result<()> {
+        let Extension::StoreDirectory(path) = self else {
+            return Err(invalid("`extensions` of a group has an extension of a node"));
+        };
+        check_first(options.store_directory.replace(path.clone()).is_none())
+    }
+}
+
+fn check_first(is_first: bool) -> Result<()> {
+    is_first.then_some(()).ok_or_else(|| invalid("`extensions` has two of one kind"))
 }
 
 impl Input for libraft_credentials {
@@ -212,8 +234,14 @@ impl Input for libraft_group_options {
                 member_text: text(self.member_text, "`member_text`")?,
                 restore_from: read_storage(self.restore_from)?,
                 backup_to: read_storage(self.backup_to)?,
+                backup_key: text(self.backup_key, "`backup_key`")?,
                 ..GroupOptions::new(self.group_id)
             };
+            for extension in
+                boundary::array(self.extensions, self.extensions_count, "`extensions`")?
+            {
+                handle::get(*extension)?.add_to_group(&mut options)?;
+            }
             if self.proposal_timeout_ms != 0 {
                 options.proposal_timeout_ms = self.proposal_timeout_ms;
             }

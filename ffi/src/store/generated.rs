@@ -67,7 +67,7 @@ unsafe impl Record for libraft::store::Item {
 #[derive(Clone, Copy)]
 pub struct libraft_store_page {
     pub struct_size: usize,
-    /// In ascending order of their keys, compared as bytes.
+    /// In the order of their keys, compared as bytes: ascending, unless the read was in reverse.
     pub items: *const *const libraft_store_item,
     pub items_count: usize,
     /// The number of items. If the read has asked for a count, the keys beyond the limit are
@@ -143,7 +143,7 @@ unsafe impl Record for libraft::store::Changes {
     }
 }
 
-/// An atomic "if, then, else". Each list has at most 128 items.
+/// An atomic "if, then, else". Each list has at most `operations_max` items, by default 128.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_store_transaction {
@@ -268,7 +268,8 @@ pub struct libraft_store_range_options {
     pub local: i32,
     /// Also counts the keys beyond the limit, which takes time in proportion to their number.
     pub count: i32,
-    pub reserved0: i32,
+    /// Returns the items in descending order, so that a limit keeps the last keys of the range.
+    pub reverse: i32,
 }
 
 impl Input for libraft_store_range_options {
@@ -291,7 +292,9 @@ impl Input for libraft_store_range_options {
         if self.count != 0 {
             read.count = boundary::flag(self.count, "count")?;
         }
-        boundary::reserved(self.reserved0)?;
+        if self.reverse != 0 {
+            read.reverse = boundary::flag(self.reverse, "reverse")?;
+        }
         Ok(read)
     }
 }
@@ -337,6 +340,9 @@ pub struct libraft_store_put_options {
     /// The key is deleted when this lease ends. Without it, the key loses any lease that it had. 0
     /// means none.
     pub lease: u64,
+    /// The key is deleted after this long, from 0.1 seconds to a year, unless it is put again. It
+    /// gets a lease of its own, so this excludes `lease`. 0 means none.
+    pub ttl_ms: u64,
 }
 
 impl Input for libraft_store_put_options {
@@ -353,6 +359,9 @@ impl Input for libraft_store_put_options {
             )?);
             if self.lease != 0 {
                 read.lease = Some(libraft_shared::calls::AnyLease(self.lease));
+            }
+            if self.ttl_ms != 0 {
+                read.ttl = Some(boundary::duration(self.ttl_ms));
             }
         }
         Ok(read)
@@ -447,7 +456,7 @@ unsafe impl Record for libraft::store::LeaseInfo {
 pub struct libraft_store_limits {
     pub struct_size: usize,
     /// Puts and new leases are refused if the keys, their history and the leases would take more
-    /// memory than this. 1 GiB by default.
+    /// than this, in memory or on disk. 1 GiB by default.
     pub quota_bytes: u64,
     /// History is compacted when it is older than this, or earlier if it takes more than half of
     /// the quota that the keys leave free. 0 means never by age. Five minutes by default.
@@ -460,6 +469,9 @@ pub struct libraft_store_limits {
     /// The longest TTL of a lock. After a restore or a recovery, no lock is granted for this long.
     /// 60 seconds by default.
     pub lock_ttl_ms_max: u64,
+    /// How many comparisons a transaction may have, and how many operations in each branch. 128 by
+    /// default, and at most 65,536.
+    pub operations_max: u64,
 }
 
 // SAFETY: the struct has its size first, and only numbers and pointers.
@@ -472,6 +484,7 @@ unsafe impl Record for libraft::store::Limits {
         raw.idempotency_window_ms = self.idempotency_window_ms;
         raw.idempotency_bytes_max = self.idempotency_bytes_max;
         raw.lock_ttl_ms_max = self.lock_ttl_ms_max;
+        raw.operations_max = self.operations_max;
     }
 }
 

@@ -93,6 +93,8 @@ pub struct libraft_store_operation {
     pub lease: u64,
     /// For an increment, as in libraft_store_increment.
     pub amount: i64,
+    /// For a put, as in libraft_store_put_options.
+    pub ttl_ms: u64,
 }
 
 impl Input for libraft_store_key_range {
@@ -163,7 +165,8 @@ impl Input for libraft_store_operation {
                 (LIBRAFT_STORE_OPERATION_DELETE, range) => Ok(Operation::delete(range)),
                 (LIBRAFT_STORE_OPERATION_PUT, KeyRange::Key(key)) => {
                     let value = copy(self.value, self.value_len, "`value`")?;
-                    Ok(Operation::put(key, value, Some(AnyLease(self.lease))))
+                    let ttl = (self.ttl_ms != 0).then(|| boundary::duration(self.ttl_ms));
+                    Operation::put_with(key, value, Some(AnyLease(self.lease)), ttl)
                 }
                 (LIBRAFT_STORE_OPERATION_INCREMENT, KeyRange::Key(key)) => {
                     Ok(Operation::increment(key, Some(self.amount)))

@@ -111,6 +111,17 @@ export abstract class NodeCalls extends Handle {
     return call('Node.start_store', [this, options]);
   }
 
+  /**
+   * Experimental: like `startCatalog`, for a catalog whose groups are all stores. Reach one by its
+   * group id, with `connect`. A client key opens every store.
+   *
+   * The stores get the catalog's options. With `storeDirectory`, each has a folder of its own in
+   * that, unless its `data` begins with "memory".
+   */
+  startStoreCatalog(options: GroupOptions): Catalog {
+    return call('Node.start_store_catalog', [this, options]);
+  }
+
   /** The group with this id, if it runs on this node. */
   group(groupId: Id): Group | undefined {
     return call('Node.group', [this, groupId]);
@@ -721,6 +732,11 @@ export class Operation extends Handle {
   /** Creates or replaces a key. With `lease`, the key is deleted when that ends. */
   static put(key: Bytes, value: Bytes, lease?: AnyLease): Operation {
     return call('Operation.put', [key, value, lease]);
+  }
+
+  /** Creates or replaces a key that is deleted after `ttlMs`, unless it is put again. */
+  static putWithTtl(key: Bytes, value: Bytes, ttlMs: number): Operation {
+    return call('Operation.put_with_ttl', [key, value, ttlMs]);
   }
 
   /** Deletes a key or a range. */

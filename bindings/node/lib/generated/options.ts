@@ -385,6 +385,17 @@ export interface GroupOptions {
    * can be restored.
    */
   backupKey?: string | undefined;
+  /**
+   * Experimental, and for a store only: keeps its keys in a file in this directory, instead of in
+   * memory. The directory is created if it does not exist. Members may differ in this option, but
+   * one that has joined its group must be emptied before it adds or drops it.
+   */
+  storeDirectory?: string | undefined;
+  /**
+   * How much of that file a store keeps in its own memory. The system caches the rest. By default
+   * 16 MiB; from 1 MiB to 1 TiB.
+   */
+  storeCacheBytes?: number | undefined;
 }
 
 /** How a node authenticates itself: with cluster keys, or with a certificate. */
@@ -480,6 +491,8 @@ export interface RangeOptions {
    * after a restart older than an earlier one. Ignored within a transaction.
    */
   local?: boolean | undefined;
+  /** Returns the items in descending order, so that a limit keeps the last keys of the range. */
+  reverse?: boolean | undefined;
 }
 
 /** The options of a put. */
@@ -488,6 +501,11 @@ export interface PutOptions {
   lease?: AnyLease | undefined;
   /** With a key, the put is applied at most once: a repetition returns the first result. */
   idempotencyKey?: Bytes | undefined;
+  /**
+   * The key is deleted after this long, from 0.1 seconds to a year, unless it is put again. It gets
+   * a lease of its own, so this excludes `lease`.
+   */
+  ttlMs?: number | undefined;
 }
 
 /** The options of a write. */
@@ -499,7 +517,7 @@ export interface WriteOptions {
   idempotencyKey?: Bytes | undefined;
 }
 
-/** An atomic "if, then, else". Each list has at most 128 items. */
+/** An atomic "if, then, else". Each list has at most `operationsMax` items, by default 128. */
 export interface Txn {
   /** The transaction succeeds if all of these hold. */
   compares?: readonly Compare[] | undefined;
@@ -545,7 +563,7 @@ export interface LockOptions {
 
 /** The limits to change. Those that are not given keep their values. */
 export interface LimitChanges {
-  /** The most memory that the keys, their history and the leases may take. */
+  /** The most bytes that the keys, their history and the leases may take. */
   quotaBytes?: number | undefined;
   /** The age at which history is compacted. 0 means never by age. */
   historyMs?: number | undefined;
@@ -555,6 +573,8 @@ export interface LimitChanges {
   idempotencyBytesMax?: number | undefined;
   /** The longest TTL of a lock. */
   lockTtlMsMax?: number | undefined;
+  /** How many comparisons a transaction may have, and how many operations in each branch. */
+  operationsMax?: number | undefined;
 }
 
 /**

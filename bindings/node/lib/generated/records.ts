@@ -379,7 +379,7 @@ export interface Item {
 
 /** The result of reading a range. */
 export interface Page {
-  /** In ascending order of their keys, compared as bytes. */
+  /** In the order of their keys, compared as bytes: ascending, unless the read was in reverse. */
   items: Item[];
   /**
    * The number of items. If the read has asked for a count, the keys beyond the limit are included.
@@ -446,8 +446,8 @@ export interface LeaseInfo {
  */
 export interface Limits {
   /**
-   * Puts and new leases are refused if the keys, their history and the leases would take more
-   * memory than this. 1 GiB by default.
+   * Puts and new leases are refused if the keys, their history and the leases would take more than
+   * this, in memory or on disk. 1 GiB by default.
    */
   quotaBytes: number;
   /**
@@ -467,6 +467,11 @@ export interface Limits {
    * seconds by default.
    */
   lockTtlMsMax: number;
+  /**
+   * How many comparisons a transaction may have, and how many operations in each branch. 128 by
+   * default, and at most 65,536.
+   */
+  operationsMax: number;
 }
 
 /** The status of a store, as one member has applied it. */

@@ -221,6 +221,8 @@ class Node(idioms.NodeIdioms):
         retained_backup_days: int = 0,
         backup_retention_ms: int | timedelta = 0,
         backup_key: str | None = None,
+        store_directory: str | os.PathLike[str] | None = None,
+        store_cache_bytes: int = 16777216,
     ) -> Group:
         """Starts a group on this node, or resumes the one in its data directory.
 
@@ -335,6 +337,12 @@ class Node(idioms.NodeIdioms):
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.
+            store_directory: Experimental, and for a store only: keeps its keys in a file in this
+                directory, instead of in memory. The directory is created if it does not exist.
+                Members may differ in this option, but one that has joined its group must be emptied
+                before it adds or drops it.
+            store_cache_bytes: How much of that file a store keeps in its own memory. The system
+                caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
         """
         options = {
             "group_id": group_id,
@@ -368,6 +376,8 @@ class Node(idioms.NodeIdioms):
             "retained_backup_days": retained_backup_days,
             "backup_retention_ms": backup_retention_ms,
             "backup_key": backup_key,
+            "store_directory": store_directory,
+            "store_cache_bytes": store_cache_bytes,
         }
         return self._start_group(machine, options)
 
@@ -406,6 +416,8 @@ class Node(idioms.NodeIdioms):
         retained_backup_days: int = 0,
         backup_retention_ms: int | timedelta = 0,
         backup_key: str | None = None,
+        store_directory: str | os.PathLike[str] | None = None,
+        store_cache_bytes: int = 16777216,
     ) -> Catalog:
         """Experimental: this may change in any release. Starts the catalog on this node, and
         from then on the groups that it gives this node.
@@ -520,6 +532,12 @@ class Node(idioms.NodeIdioms):
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.
+            store_directory: Experimental, and for a store only: keeps its keys in a file in this
+                directory, instead of in memory. The directory is created if it does not exist.
+                Members may differ in this option, but one that has joined its group must be emptied
+                before it adds or drops it.
+            store_cache_bytes: How much of that file a store keeps in its own memory. The system
+                caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
         """
         options = {
             "group_id": group_id,
@@ -553,6 +571,8 @@ class Node(idioms.NodeIdioms):
             "retained_backup_days": retained_backup_days,
             "backup_retention_ms": backup_retention_ms,
             "backup_key": backup_key,
+            "store_directory": store_directory,
+            "store_cache_bytes": store_cache_bytes,
         }
         return self._start_catalog(factory, options)
 
@@ -590,6 +610,8 @@ class Node(idioms.NodeIdioms):
         retained_backup_days: int = 0,
         backup_retention_ms: int | timedelta = 0,
         backup_key: str | None = None,
+        store_directory: str | os.PathLike[str] | None = None,
+        store_cache_bytes: int = 16777216,
     ) -> Store:
         """Starts a key-value store as a group of this node, beside any others. Returns at once.
         Other processes of this host can attach to it.
@@ -701,6 +723,12 @@ class Node(idioms.NodeIdioms):
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.
+            store_directory: Experimental, and for a store only: keeps its keys in a file in this
+                directory, instead of in memory. The directory is created if it does not exist.
+                Members may differ in this option, but one that has joined its group must be emptied
+                before it adds or drops it.
+            store_cache_bytes: How much of that file a store keeps in its own memory. The system
+                caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
         """
         options = {
             "group_id": group_id,
@@ -734,8 +762,204 @@ class Node(idioms.NodeIdioms):
             "retained_backup_days": retained_backup_days,
             "backup_retention_ms": backup_retention_ms,
             "backup_key": backup_key,
+            "store_directory": store_directory,
+            "store_cache_bytes": store_cache_bytes,
         }
         return call("Node.start_store", self, options)
+
+    def start_store_catalog(
+        self,
+        group_id: int,
+        *,
+        initial_members: Mapping[int, str] | None = None,
+        proposal_bytes_max: int = 8388608,
+        pending_bytes_max: int = 268435456,
+        pending_count_max: int = 1048576,
+        unapplied_bytes_max: int = 268435456,
+        inflight_bytes_max: int = 16777216,
+        entry_cache_bytes: int = 33554432,
+        snapshot_entries: int = 100000,
+        snapshot_log_bytes: int = 134217728,
+        retained_entries: int = 10000,
+        proposal_timeout_ms: int | timedelta = 10000,
+        idempotency_window_ms: int | timedelta = 600000,
+        idempotency_keys_max: int = 2000000,
+        snapshot_transfer_timeout_ms: int | timedelta = 600000,
+        snapshot_restore_timeout_ms: int | timedelta = 600000,
+        priority: int = 0,
+        restore_from: Storage | str | os.PathLike[str] | None = None,
+        snapshot_interval_ms: int | timedelta = 0,
+        state_comparison_interval_ms: int | timedelta = 0,
+        snapshot_reuse_state: bool = False,
+        refuse_emptied_nodes: bool = False,
+        standby_after_ms: int | timedelta = 0,
+        member_text: str | None = None,
+        machine_version: int = 0,
+        backup_to: Storage | str | os.PathLike[str] | None = None,
+        backup_interval_ms: int | timedelta = 60000,
+        retained_backups: int = 0,
+        retained_backup_days: int = 0,
+        backup_retention_ms: int | timedelta = 0,
+        backup_key: str | None = None,
+        store_directory: str | os.PathLike[str] | None = None,
+        store_cache_bytes: int = 16777216,
+    ) -> Catalog:
+        """Experimental: like `start_catalog`, for a catalog whose groups are all stores. Reach
+        one by its group id, with `connect`. A client key opens every store.
+
+        The stores get the catalog's options. With `store_directory`, each has a folder of its
+        own in that, unless its `data` begins with "memory".
+
+        Args:
+            group_id: The group's id within the cluster. From 1 to 2^62 - 1.
+            initial_members: The members that form the group. Give each of them the same full list,
+                in any order, at every start. The group serves no calls until all of them have
+                started. Once it has formed, its membership comes from the data directory, and this
+                list only supplies addresses. With an empty list, the group resumes from the data
+                directory, or waits until another member adds this node. A list of one member is for
+                a group that stays on one node: the group refuses further members, and does not
+                start if it has any. To grow such a group, start it without a list.
+            proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
+                MiB.
+            pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
+                calls fail with Code.BUSY. Below it, they wait in a queue while the group is
+                overloaded. By default 256 MiB; from 1 byte to 1 TiB.
+            pending_count_max: How many calls of this node may be pending: proposals, reads and
+                others. Above that, calls fail with Code.BUSY. By default 1,048,576; from 1 to
+                4,294,967,296.
+            unapplied_bytes_max: How many bytes of committed entries may wait to be applied on the
+                leader. Above that, proposals wait. By default 256 MiB.
+            inflight_bytes_max: How many bytes of entries the leader may send to a member before the
+                member acknowledges them. By default 16 MiB; from 64 KiB to 1 TiB.
+            entry_cache_bytes: How many bytes of entries are kept in memory, for followers and for
+                the state machine. By default 32 MiB.
+            snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
+                the entry count never triggers one. By default 100,000.
+            snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
+                comes sooner if that is more than a quarter of the journal (`segment_bytes` times
+                `segments_max`), if the disk is small, or if the logs of all groups together grow
+                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
+            retained_entries: How many entries stay in the log after a snapshot covers them, so that
+                a slightly lagging follower needs no snapshot. Fewer stay if they exceed
+                `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
+                default 10,000.
+            proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
+                calls of a store. By default 10 s; from 1 ms to 1 day.
+            idempotency_window_ms: An idempotency key of a proposal is kept for at least this long.
+                The leader's value holds for all members. A store has limits of its own. By default
+                10 min; from 1 s to 365 days.
+            idempotency_keys_max: How many idempotency keys the group keeps, at about 128 bytes of
+                memory each. Above that, new keys fail with Code.QUOTA_EXCEEDED. Generated keys
+                count one for each call that a process has had in flight at once. The leader's value
+                holds for all members. By default 2,000,000; from 1 to 16,777,216.
+            snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
+                snapshot waiting without progress. After that, a save counts as failed, and a
+                transfer is retried and resumes where it stopped. A snapshot that makes progress has
+                no time limit. By default 10 min; from 1 ms to 365 days.
+            snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
+                the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
+                restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
+                days.
+            priority: The leader transfers leadership to the member with the highest priority, once
+                that member is healthy and has caught up. The target of a requested transfer keeps
+                the leadership, whatever its priority. By default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, or if the newest backup in `backup_to` is a different one. To restore a
+                group from its own `backup_to`, use `raftctl restore` instead.
+            snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
+                entries have been applied since. 0 means that age never triggers one. Whatever the
+                trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
+                long as the log has room. By default 0.
+            state_comparison_interval_ms: How often the members compare their states, if entries
+                have been applied since the last comparison. 0 means never. Use it only if equal
+                states produce identical snapshots, which is not true of an unordered map. Each
+                member writes its state as for a snapshot, and only the hash is kept. If saving
+                blocks `apply`, comparisons take at most a tenth of the time. Set the same value on
+                all members. By default 0.
+            snapshot_reuse_state: For on-disk state machines only: before this member receives a
+                snapshot, it saves its current state, so that only the differences are transferred.
+                This pays off if the network is slower than the disk, and needs space for the old
+                state in the snapshot directory. By default False.
+            refuse_emptied_nodes: Requires an operator to replace a member whose data directory was
+                emptied. Otherwise, if connections are authenticated (`cluster_key` or
+                `certificate`), the group readmits the node as a new member, which receives the
+                state and then replaces the old member as a voter. By default False.
+            standby_after_ms: If the leader has not heard from a voter for this long, a learner that
+                has caught up replaces it. The voter is demoted to a learner, and serves as a
+                standby when it returns. 0 means never. By default 0.
+            member_text: Application-defined text that all members of the group can read, such as
+                the address of an HTTP server, so that a follower can redirect clients to the
+                leader. At most 256 bytes.
+            machine_version: The newest version that this state machine supports. The active version
+                rises once all members support it, at the same index on all of them, and `apply`
+                sees it with each entry. This allows a rolling upgrade that enables new behaviour
+                only when all members are ready. A member that does not support the active version
+                is refused. By default 0; from 0 to 4,294,967,295.
+            backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
+                every member reports whether the backups arrive there. Give all members the same
+                archive, and the same options for it. Several groups of a cluster may share an
+                archive. It is a path, s3://bucket/prefix, or a storage of your own. A new group
+                does not form while the archive has backups of it, or cannot be read. It waits for
+                `raftctl restore` or `raftctl start-empty`.
+            backup_interval_ms: How often the entries that were applied since the last backup are
+                added to `backup_to`. If all disks are lost, so are the writes of about this long.
+                By default 1 min; from 1 ms to 365 days.
+            retained_backups: At least this many of the newest backups stay in `backup_to`, full
+                ones and increments alike. A chain is removed when a later one has been verified,
+                and neither this option nor `retained_backup_days` nor `backup_retention_ms` keeps
+                any of its backups. If all three are 0, all chains stay. So do those from before a
+                restore, a recovery or a deletion. By default 0; from 0 to 100,000.
+            retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
+                many of the most recent days that have one. By default 0; from 0 to 100,000.
+            backup_retention_ms: The group stays restorable to any point within this time before its
+                newest backup. By default 0.
+            backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
+                generates a key. Older keys may follow it, separated by spaces, and serve only for
+                reading. Without the key, no backup can be restored.
+            store_directory: Experimental, and for a store only: keeps its keys in a file in this
+                directory, instead of in memory. The directory is created if it does not exist.
+                Members may differ in this option, but one that has joined its group must be emptied
+                before it adds or drops it.
+            store_cache_bytes: How much of that file a store keeps in its own memory. The system
+                caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+        """
+        options = {
+            "group_id": group_id,
+            "initial_members": initial_members,
+            "proposal_bytes_max": proposal_bytes_max,
+            "pending_bytes_max": pending_bytes_max,
+            "pending_count_max": pending_count_max,
+            "unapplied_bytes_max": unapplied_bytes_max,
+            "inflight_bytes_max": inflight_bytes_max,
+            "entry_cache_bytes": entry_cache_bytes,
+            "snapshot_entries": snapshot_entries,
+            "snapshot_log_bytes": snapshot_log_bytes,
+            "retained_entries": retained_entries,
+            "proposal_timeout_ms": proposal_timeout_ms,
+            "idempotency_window_ms": idempotency_window_ms,
+            "idempotency_keys_max": idempotency_keys_max,
+            "snapshot_transfer_timeout_ms": snapshot_transfer_timeout_ms,
+            "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
+            "priority": priority,
+            "restore_from": restore_from,
+            "snapshot_interval_ms": snapshot_interval_ms,
+            "state_comparison_interval_ms": state_comparison_interval_ms,
+            "snapshot_reuse_state": snapshot_reuse_state,
+            "refuse_emptied_nodes": refuse_emptied_nodes,
+            "standby_after_ms": standby_after_ms,
+            "member_text": member_text,
+            "machine_version": machine_version,
+            "backup_to": backup_to,
+            "backup_interval_ms": backup_interval_ms,
+            "retained_backups": retained_backups,
+            "retained_backup_days": retained_backup_days,
+            "backup_retention_ms": backup_retention_ms,
+            "backup_key": backup_key,
+            "store_directory": store_directory,
+            "store_cache_bytes": store_cache_bytes,
+        }
+        return call("Node.start_store_catalog", self, options)
 
     def group(self, group_id: int) -> Group | None:
         """The group with this id, if it runs on this node."""
@@ -1301,6 +1525,7 @@ class Store(idioms.StoreIdioms):
         keys_only: bool = False,
         count: bool = False,
         local: bool = False,
+        reverse: bool = False,
         timeout: Duration | None = DEFAULT,
     ) -> records.Page:
         """Reads a range linearizably. All items belong to one revision. Fails with
@@ -1317,6 +1542,8 @@ class Store(idioms.StoreIdioms):
                 number.
             local: Reads what this member has applied, without asking the leader. The result may be
                 stale, and after a restart older than an earlier one. Ignored within a transaction.
+            reverse: Returns the items in descending order, so that a limit keeps the last keys of
+                the range.
         """
         range = {"key": key, "prefix": prefix, "start": start, "end": end}
         options = {
@@ -1325,6 +1552,7 @@ class Store(idioms.StoreIdioms):
             "keys_only": keys_only,
             "count": count,
             "local": local,
+            "reverse": reverse,
         }
         return block("Store.range", timeout, self, range, options)
 
@@ -1335,6 +1563,7 @@ class Store(idioms.StoreIdioms):
         *,
         lease: Lease | AsyncLease | Lock | AsyncLock | int | None = None,
         idempotency_key: Data | None = None,
+        ttl: Duration | None = None,
         timeout: Duration | None = DEFAULT,
     ) -> int:
         """Creates or replaces a key. Returns the revision of the change. Fails as `txn` does.
@@ -1344,8 +1573,10 @@ class Store(idioms.StoreIdioms):
                 it had.
             idempotency_key: With a key, the put is applied at most once: a repetition returns the
                 first result.
+            ttl: The key is deleted after this long, from 0.1 seconds to a year, unless it is put
+                again. It gets a lease of its own, so this excludes `lease`.
         """
-        options = {"lease": lease, "idempotency_key": idempotency_key}
+        options = {"lease": lease, "idempotency_key": idempotency_key, "ttl": ttl}
         return block("Store.put", timeout, self, key, value, options)
 
     def delete(
@@ -1636,17 +1867,20 @@ class Store(idioms.StoreIdioms):
         idempotency_window_ms: int | timedelta | None = None,
         idempotency_bytes_max: int | None = None,
         lock_ttl_ms_max: int | timedelta | None = None,
+        operations_max: int | None = None,
         timeout: Duration | None = DEFAULT,
     ) -> None:
         """Changes the given limits on all members, atomically. Keys, leases and locks that
         exceed them stay.
 
         Args:
-            quota_bytes: The most memory that the keys, their history and the leases may take.
+            quota_bytes: The most bytes that the keys, their history and the leases may take.
             history_ms: The age at which history is compacted. 0 means never by age.
             idempotency_window_ms: How long an idempotency key is kept.
             idempotency_bytes_max: The most memory that idempotency keys and their results may take.
             lock_ttl_ms_max: The longest TTL of a lock.
+            operations_max: How many comparisons a transaction may have, and how many operations in
+                each branch.
         """
         changes = {
             "quota_bytes": quota_bytes,
@@ -1654,6 +1888,7 @@ class Store(idioms.StoreIdioms):
             "idempotency_window_ms": idempotency_window_ms,
             "idempotency_bytes_max": idempotency_bytes_max,
             "lock_ttl_ms_max": lock_ttl_ms_max,
+            "operations_max": operations_max,
         }
         return block("Store.set_limits", timeout, self, changes)
 
@@ -1708,6 +1943,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
         keys_only: bool = False,
         count: bool = False,
         local: bool = False,
+        reverse: bool = False,
         timeout: Duration | None = DEFAULT,
     ) -> Future[records.Page]:
         """Reads a range linearizably. All items belong to one revision. Fails with
@@ -1724,6 +1960,8 @@ class AsyncStore(idioms.AsyncStoreIdioms):
                 number.
             local: Reads what this member has applied, without asking the leader. The result may be
                 stale, and after a restart older than an earlier one. Ignored within a transaction.
+            reverse: Returns the items in descending order, so that a limit keeps the last keys of
+                the range.
         """
         range = {"key": key, "prefix": prefix, "start": start, "end": end}
         options = {
@@ -1732,6 +1970,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
             "keys_only": keys_only,
             "count": count,
             "local": local,
+            "reverse": reverse,
         }
         return submit("Store.range", timeout, self, range, options)
 
@@ -1742,6 +1981,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
         *,
         lease: Lease | AsyncLease | Lock | AsyncLock | int | None = None,
         idempotency_key: Data | None = None,
+        ttl: Duration | None = None,
         timeout: Duration | None = DEFAULT,
     ) -> Future[int]:
         """Creates or replaces a key. Returns the revision of the change. Fails as `txn` does.
@@ -1751,8 +1991,10 @@ class AsyncStore(idioms.AsyncStoreIdioms):
                 it had.
             idempotency_key: With a key, the put is applied at most once: a repetition returns the
                 first result.
+            ttl: The key is deleted after this long, from 0.1 seconds to a year, unless it is put
+                again. It gets a lease of its own, so this excludes `lease`.
         """
-        options = {"lease": lease, "idempotency_key": idempotency_key}
+        options = {"lease": lease, "idempotency_key": idempotency_key, "ttl": ttl}
         return submit("Store.put", timeout, self, key, value, options)
 
     def delete(
@@ -2054,17 +2296,20 @@ class AsyncStore(idioms.AsyncStoreIdioms):
         idempotency_window_ms: int | timedelta | None = None,
         idempotency_bytes_max: int | None = None,
         lock_ttl_ms_max: int | timedelta | None = None,
+        operations_max: int | None = None,
         timeout: Duration | None = DEFAULT,
     ) -> Future[None]:
         """Changes the given limits on all members, atomically. Keys, leases and locks that
         exceed them stay.
 
         Args:
-            quota_bytes: The most memory that the keys, their history and the leases may take.
+            quota_bytes: The most bytes that the keys, their history and the leases may take.
             history_ms: The age at which history is compacted. 0 means never by age.
             idempotency_window_ms: How long an idempotency key is kept.
             idempotency_bytes_max: The most memory that idempotency keys and their results may take.
             lock_ttl_ms_max: The longest TTL of a lock.
+            operations_max: How many comparisons a transaction may have, and how many operations in
+                each branch.
         """
         changes = {
             "quota_bytes": quota_bytes,
@@ -2072,6 +2317,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
             "idempotency_window_ms": idempotency_window_ms,
             "idempotency_bytes_max": idempotency_bytes_max,
             "lock_ttl_ms_max": lock_ttl_ms_max,
+            "operations_max": operations_max,
         }
         return submit("Store.set_limits", timeout, self, changes)
 
@@ -2200,6 +2446,7 @@ class Operation(Handle):
         keys_only: bool = False,
         count: bool = False,
         local: bool = False,
+        reverse: bool = False,
     ) -> Operation:
         """Reads a key or a range.
 
@@ -2214,6 +2461,8 @@ class Operation(Handle):
                 number.
             local: Reads what this member has applied, without asking the leader. The result may be
                 stale, and after a restart older than an earlier one. Ignored within a transaction.
+            reverse: Returns the items in descending order, so that a limit keeps the last keys of
+                the range.
         """
         range = {"key": key, "prefix": prefix, "start": start, "end": end}
         options = {
@@ -2222,6 +2471,7 @@ class Operation(Handle):
             "keys_only": keys_only,
             "count": count,
             "local": local,
+            "reverse": reverse,
         }
         return Operation(call("Operation.get", range, options))
 
@@ -2233,6 +2483,11 @@ class Operation(Handle):
     ) -> Operation:
         """Creates or replaces a key. With `lease`, the key is deleted when that ends."""
         return Operation(call("Operation.put", key, value, lease))
+
+    @staticmethod
+    def put_with_ttl(key: Data, value: Data, ttl: Duration) -> Operation:
+        """Creates or replaces a key that is deleted after `ttl`, unless it is put again."""
+        return Operation(call("Operation.put_with_ttl", key, value, ttl))
 
     @staticmethod
     def delete(

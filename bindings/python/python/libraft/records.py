@@ -854,7 +854,7 @@ class Page(idioms.PageIdioms):
     """The result of reading a range."""
 
     items: list[Item] = field(hash=False)
-    """In ascending order of their keys, compared as bytes."""
+    """In the order of their keys, compared as bytes: ascending, unless the read was in reverse."""
     count: int
     """The number of items. If the read has asked for a count, the keys beyond the limit are
     included.
@@ -929,7 +929,7 @@ class Limits:
 
     quota_bytes: int
     """Puts and new leases are refused if the keys, their history and the leases would take more
-    memory than this. 1 GiB by default.
+    than this, in memory or on disk. 1 GiB by default.
     """
     history_ms: int
     """History is compacted when it is older than this, or earlier if it takes more than half of
@@ -944,6 +944,10 @@ class Limits:
     lock_ttl_ms_max: int
     """The longest TTL of a lock. After a restore or a recovery, no lock is granted for this
     long. 60 seconds by default.
+    """
+    operations_max: int
+    """How many comparisons a transaction may have, and how many operations in each branch. 128
+    by default, and at most 65,536.
     """
 
 

@@ -42,6 +42,15 @@ impl Node {
         Ok(Store::new(store, self.open.clone()))
     }
 
+    /// Experimental: like `start_catalog`, for a catalog whose groups are all stores. Reach one by
+    /// its group id, with `connect`. A client key opens every store.
+    ///
+    /// The stores get the catalog's options. With `store_directory`, each has a folder of its own
+    /// in that, unless its `data` begins with "memory".
+    pub fn start_store_catalog(&self, options: GroupOptions) -> Result<Catalog> {
+        Ok(self.remember_catalog(libraft::Catalog::start_stores(&self.inner, options)?))
+    }
+
     /// The group with this id, if it runs on this node.
     pub fn group(&self, group_id: GroupId) -> Result<Option<Group>> {
         self.inner.check_process()?;
@@ -199,9 +208,12 @@ impl Node {
         factory: impl DeferredFactory,
     ) -> Result<Catalog> {
         let factory = Resetting { factory, failures: self.failures() };
-        let catalog = libraft::Catalog::start(&self.inner, options, factory)?;
+        Ok(self.remember_catalog(libraft::Catalog::start(&self.inner, options, factory)?))
+    }
+
+    fn remember_catalog(&self, catalog: libraft::Catalog) -> Catalog {
         let _replaced = self.open.started.lock().catalog.replace(catalog.clone());
-        Ok(Catalog::new(self.wrap(catalog.group().clone()), catalog))
+        Catalog::new(self.wrap(catalog.group().clone()), catalog)
     }
 
     pub(super) fn catalog(&self) -> Option<libraft::Catalog> {

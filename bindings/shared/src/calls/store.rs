@@ -40,6 +40,9 @@ pub struct PutOptions {
     pub lease: Option<AnyLease>,
     /// With a key, the put is applied at most once: a repetition returns the first result.
     pub idempotency_key: Option<Bytes>,
+    /// The key is deleted after this long, from 0.1 seconds to a year, unless it is put again. It
+    /// gets a lease of its own, so this excludes `lease`.
+    pub ttl: Option<Duration>,
 }
 
 /// The options of a watch.
@@ -82,8 +85,10 @@ impl Store {
 
     /// Creates or replaces a key. Returns the revision of the change. Fails as `txn` does.
     pub fn put(&self, key: Bytes, value: Bytes, options: PutOptions) -> Pending<'_, Revision> {
-        let put = Operation::put(key, value, options.lease);
-        self.write(put.0, options.idempotency_key).map(|done| Ok(done?.revision))
+        match Operation::put_with(key, value, options.lease, options.ttl) {
+            Ok(put) => self.write(put.0, options.idempotency_key).map(|done| Ok(done?.revision)),
+            Err(error) => self.inner.scheduler().spawn(async { Err(error) }),
+        }
     }
 
     /// Deletes a key. Returns whether it existed.

@@ -1,5 +1,7 @@
 //! The parts of a store's transactions, and ranges of keys.
 
+use std::time::Duration;
+
 use libraft::store::{self, KeyRange, Page, Query, Relation, Revision, Target};
 use libraft::Bytes;
 
@@ -7,7 +9,7 @@ use super::AnyLease;
 use crate::argument::invalid;
 use crate::{Argument, FromArgument, Refusal, Value};
 
-/// An atomic "if, then, else". Each list has at most 128 items.
+/// An atomic "if, then, else". Each list has at most `operations_max` items, by default 128.
 #[derive(Default)]
 pub struct Txn {
     /// The transaction succeeds if all of these hold.
@@ -67,6 +69,8 @@ pub struct RangeOptions {
     /// Reads what this member has applied, without asking the leader. The result may be stale, and
     /// after a restart older than an earlier one. Ignored within a transaction.
     pub local: bool,
+    /// Returns the items in descending order, so that a limit keeps the last keys of the range.
+    pub reverse: bool,
 }
 
 /// A condition on one key, for a transaction. The numbers of a key that does not exist are 0, and
@@ -124,6 +128,11 @@ impl Operation {
         Operation(store::Operation::Put { key, value, lease: lease.map_or(0, |lease| lease.0) })
     }
 
+    /// Creates or replaces a key that is deleted after `ttl`, unless it is put again.
+    pub fn put_with_ttl(key: Bytes, value: Bytes, ttl: Duration) -> Operation {
+        Operation(store::Operation::put_with_ttl(key, value, ttl))
+    }
+
     /// Deletes a key or a range.
     pub fn delete(range: KeyRange) -> Operation {
         Operation(store::Operation::Delete(range))
@@ -135,9 +144,26 @@ impl Operation {
     }
 }
 
+#[doc(hidden)]
+impl Operation {
+    pub fn put_with(
+        key: Bytes,
+        value: Bytes,
+        lease: Option<AnyLease>,
+        ttl: Option<Duration>,
+    ) -> libraft::Result<Operation> {
+        match (lease.filter(|lease| lease.0 != 0), ttl) {
+            (Some(_), Some(_)) => Err(invalid("a put has `lease` or `ttl`, not both")),
+            (None, Some(ttl)) => Ok(Operation::put_with_ttl(key, value, ttl)),
+            (lease, None) => Ok(Operation::put(key, value, lease)),
+        }
+    }
+}
+
 pub(super) fn query(range: KeyRange, options: RangeOptions) -> Query {
     let query = Query::new(range).with_revision(options.revision).with_limit(options.limit);
-    query.with_keys_only(options.keys_only).with_count(options.count).with_local(options.local)
+    let query = query.with_keys_only(options.keys_only).with_count(options.count);
+    query.with_local(options.local).with_reverse(options.reverse)
 }
 
 impl From<store::TxnResult> for TxnResult {

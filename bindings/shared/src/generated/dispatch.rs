@@ -24,6 +24,11 @@ pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {
             let options = given.next("options")?;
             Ok(Value::from(this.start_store(options)?))
         }
+        "Node.start_store_catalog" => {
+            let this: Node = given.next("this")?;
+            let options = given.next("options")?;
+            Ok(Value::from(this.start_store_catalog(options)?))
+        }
         "Node.group" => {
             let this: Node = given.next("this")?;
             let group_id = given.next("group_id")?;
@@ -235,6 +240,12 @@ pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {
             let value = given.next("value")?;
             let lease = given.next("lease")?;
             Ok(Value::from(Operation::put(key, value, lease)))
+        }
+        "Operation.put_with_ttl" => {
+            let key = given.next("key")?;
+            let value = given.next("value")?;
+            let ttl = given.next("ttl")?;
+            Ok(Value::from(Operation::put_with_ttl(key, value, ttl)))
         }
         "Operation.delete" => {
             let range = given.next("range")?;

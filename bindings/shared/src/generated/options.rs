@@ -115,6 +115,8 @@ impl Options for libraft::GroupOptions {
         "retained_backup_days",
         "backup_retention_ms",
         "backup_key",
+        "store_directory",
+        "store_cache_bytes",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -150,6 +152,8 @@ impl Options for libraft::GroupOptions {
             "retained_backup_days" => self.retained_backup_days = option.read()?,
             "backup_retention_ms" => self.backup_retention_ms = option.read()?,
             "backup_key" => self.backup_key = option.read()?,
+            "store_directory" => self.store_directory = option.read()?,
+            "store_cache_bytes" => self.store_cache_bytes = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())
@@ -264,7 +268,7 @@ impl FromArgument for crate::calls::FindOptions {
 }
 
 impl Options for crate::calls::RangeOptions {
-    const NAMES: &[&str] = &["revision", "limit", "keys_only", "count", "local"];
+    const NAMES: &[&str] = &["revision", "limit", "keys_only", "count", "local", "reverse"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
@@ -273,6 +277,7 @@ impl Options for crate::calls::RangeOptions {
             "keys_only" => self.keys_only = option.read()?,
             "count" => self.count = option.read()?,
             "local" => self.local = option.read()?,
+            "reverse" => self.reverse = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())
@@ -286,12 +291,13 @@ impl FromArgument for crate::calls::RangeOptions {
 }
 
 impl Options for crate::calls::PutOptions {
-    const NAMES: &[&str] = &["lease", "idempotency_key"];
+    const NAMES: &[&str] = &["lease", "idempotency_key", "ttl"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
             "lease" => self.lease = option.read()?,
             "idempotency_key" => self.idempotency_key = option.read()?,
+            "ttl" => self.ttl = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())
@@ -405,6 +411,7 @@ impl Options for libraft::store::LimitChanges {
         "idempotency_window_ms",
         "idempotency_bytes_max",
         "lock_ttl_ms_max",
+        "operations_max",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -414,6 +421,7 @@ impl Options for libraft::store::LimitChanges {
             "idempotency_window_ms" => self.idempotency_window_ms = option.read()?,
             "idempotency_bytes_max" => self.idempotency_bytes_max = option.read()?,
             "lock_ttl_ms_max" => self.lock_ttl_ms_max = option.read()?,
+            "operations_max" => self.operations_max = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

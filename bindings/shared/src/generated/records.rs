@@ -407,6 +407,7 @@ impl From<libraft::store::Limits> for Value {
             "idempotency_window_ms",
             "idempotency_bytes_max",
             "lock_ttl_ms_max",
+            "operations_max",
         ]);
         Value::Record(
             &SHAPE,
@@ -416,6 +417,7 @@ impl From<libraft::store::Limits> for Value {
                 Value::Number(value.idempotency_window_ms.into()),
                 Value::Number(value.idempotency_bytes_max.into()),
                 Value::Number(value.lock_ttl_ms_max.into()),
+                Value::Number(value.operations_max.into()),
             ],
         )
     }

@@ -70,6 +70,8 @@ struct MetaRecord {
     undeleted_state: Option<UndeletedState>,
     #[prost(uint64, optional, tag = "24")]
     keyless_index: Option<u64>,
+    #[prost(bool, tag = "25")]
+    has_on_disk_machine: bool,
     #[prost(message, optional, tag = "30")]
     choice: Option<BootstrapChoice>,
     #[prost(uint64, tag = "40")]
@@ -171,6 +173,8 @@ pub struct Meta {
     /// Set before an on-disk state machine gets an entry that depends on an idempotency key: the
     /// group had no key up to this index. The later ones are in the log, or in a stored snapshot.
     pub keyless_index: Option<Index>,
+    /// The kind of state machine with which this was last written. False in 1.0.0-rc.1.
+    pub has_on_disk_machine: bool,
     /// The formation for which the replica is fenced, or nil: see `members/succession.rs`.
     pub successor: Uuid,
     /// If the successor begins with this log, the survivors that may not be fenced yet.
@@ -323,6 +327,7 @@ impl Meta {
             choice: (self.choice.number > 0).then(|| self.choice.clone()),
             last_user_index: self.last_user_index,
             keyless_index: self.keyless_index,
+            has_on_disk_machine: self.has_on_disk_machine,
             successor: self.is_fenced().then_some(successor),
             failed_through: self.failed_through,
             repaired_index: self.repaired_index,
@@ -391,6 +396,7 @@ impl Meta {
             choice: record.choice.unwrap_or_default(),
             last_user_index: record.last_user_index,
             keyless_index: record.keyless_index,
+            has_on_disk_machine: record.has_on_disk_machine,
             successor: or_nil(&successor.formation)?,
             awaited: successor.awaited.into_iter().map(site).collect::<Result<_>>()?,
             distrusted: DistrustedStates::from_parts(record.distrusted, record.allows_last_resort),
@@ -535,6 +541,7 @@ mod tests {
             members: Uuid([6; 16]),
             choice: BootstrapChoice { number: 2, backup: "name".to_string() },
             last_user_index: Some(99),
+            has_on_disk_machine: true,
             keyless_index: Some(0),
             successor: Uuid([5; 16]),
             awaited: vec![Site { node_id: 20, incarnation: [3; 16], address: "b:1".to_string() }],

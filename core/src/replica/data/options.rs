@@ -31,6 +31,8 @@ pub struct ReplicaOptions {
     /// are. 0 without one.
     pub catalog_feature_level: u32,
     pub machine_kind: MachineKind,
+    /// The state machine is the library's own, whose kind an option decides.
+    pub is_built_in: bool,
     /// The newest snapshot of the group in this node's store, if it holds a state.
     pub stored_snapshot: Option<Box<SnapshotMeta>>,
     /// The backup with which a new group begins, once it is in the snapshot store.

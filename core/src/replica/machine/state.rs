@@ -256,7 +256,7 @@ impl MachineTracker {
             return None;
         }
         let membership = Membership::from_bytes(&offer.membership).ok();
-        cx.record_last_user_index(membership.and_then(|membership| membership.last_user_index));
+        cx.record_last_user_index(membership.and_then(|it| it.last_user_index), index);
         let ticket = cx.outbox.record_synced(Record::Restoring { snapshot, index });
         self.queue.resume_from(index);
         self.record(offer, Some(ticket));
@@ -339,7 +339,8 @@ impl MachineTracker {
         self.search.on_restored();
         self.on_synced(meta.index);
         let table = keys.map(|keys| keys.table).unwrap_or_default();
-        self.queue.on_restored(cx.meta.last_user_index.unwrap_or(0), table, cx.now());
+        let unknown = if cx.has_on_disk_machine() { meta.index } else { 0 };
+        self.queue.on_restored(cx.meta.last_user_index.unwrap_or(unknown), table, cx.now());
         cx.outbox.emit(GroupEvent::SnapshotInstalled { index: meta.index });
         Ok(Some((meta, snapshot_wanted)))
     }

@@ -141,7 +141,7 @@ impl Members {
         if understood.is_err() && !is_on(Bug::IgnoreTheVersionOfASnapshot) {
             understood?;
         }
-        cx.record_last_user_index(last_user_index);
+        cx.record_last_user_index(last_user_index, index);
         self.recorded_with = cx.outbox.record(record);
         self.refreshed_at = index;
         self.announce(cx, index);

@@ -91,9 +91,11 @@ impl<C> SnapshotHandler<'_, C> {
         }
         let mut membership = self.members.membership_at(index)?;
         let term = self.consensus.log().term_of(index)?;
-        if self.cx.has_on_disk_machine() {
-            let mut decoded = Membership::from_bytes(&membership).ok()?;
-            decoded.last_user_index = Some(machine.last_user_index());
+        // The bytes may be those of an earlier snapshot, of a member whose state is on disk.
+        let mut decoded = Membership::from_bytes(&membership).ok()?;
+        let last_user_index = self.cx.has_on_disk_machine().then(|| machine.last_user_index());
+        if decoded.last_user_index != last_user_index {
+            decoded.last_user_index = last_user_index;
             membership = decoded.to_bytes();
         }
         let snapshot = self.snapshots.schedule.next_id(self.cx);
@@ -105,13 +107,13 @@ impl<C> SnapshotHandler<'_, C> {
         let SnapshotOutcome::Saved(meta) = taken else { return self.compact() };
         // A received snapshot may have overtaken this one.
         let index_min = self.consensus.log().compacted_index().max(self.snapshots.last_index());
-        if meta.index < index_min {
+        if meta.index < index_min || self.machine.is_restoring() {
             return;
         }
         let Ok(membership) = Membership::from_bytes(&meta.membership) else { return };
         self.consensus.log_mut().set_snapshot(&meta);
         self.snapshots.schedule.on_adopted(self.cx, meta.index);
-        self.cx.record_last_user_index(membership.last_user_index);
+        self.cx.record_last_user_index(membership.last_user_index, meta.index);
         self.compact();
     }
 

@@ -259,11 +259,11 @@ impl<C> Snapshots<C> {
         self.schedule.finish(cx, result)
     }
 
-    /// The state machine is being restored from the snapshot at `index`, which the log continues.
     pub fn on_archived(&mut self, index: Index) {
         self.compaction.on_archived(index);
     }
 
+    /// The state machine is being restored from the snapshot at `index`, which the log continues.
     pub fn on_restoring(&mut self, index: Index) {
         self.schedule.set_last_index(index);
     }

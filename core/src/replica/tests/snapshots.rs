@@ -499,6 +499,37 @@ fn the_state_of_an_on_disk_machine_is_streamed_as_it_is_when_a_peer_needs_it() {
 }
 
 #[test]
+fn an_older_state_on_disk_does_not_pass_for_the_one_that_a_member_in_memory_has_sent() {
+    let mut world = World::default();
+    for options in [on_disk(1, &[1, 2, 3]), options(2, &[1, 2, 3]), on_disk(3, &[1, 2, 3])] {
+        world.add(options).unwrap();
+    }
+    world.settle();
+    world.elect(1);
+    let catch_up_by_snapshot = |world: &mut World, node_id, others: [u64; 2]| {
+        world.crash(node_id);
+        world.propose(others[0], "missed");
+        world.settle();
+        compact(world, &others);
+        world.restart(node_id).unwrap();
+        world.run_until(|world| world.applied(node_id) == world.applied(others[0]));
+        world.settle();
+    };
+    catch_up_by_snapshot(&mut world, 2, [1, 3]);
+    let older = world.node(3).machine.clone();
+    world.elect_by_transfer(2);
+    catch_up_by_snapshot(&mut world, 3, [2, 1]);
+
+    world.crash(3);
+    world.node_mut(3).machine = older.clone();
+    world.node_mut(3).machine_durable = older;
+    world.restart(3).unwrap();
+    world.propose(2, "last");
+    world.run_until(|world| world.applied(3).last().is_some_and(|entry| entry == "last"));
+    assert_eq!(world.applied(3), ["missed", "missed", "last"]);
+}
+
+#[test]
 fn an_on_disk_machine_applies_nothing_until_its_restore_is_recorded() {
     let mut world = World::formed_on_disk(1);
     world.propose(1, "in the snapshot");

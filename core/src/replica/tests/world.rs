@@ -252,6 +252,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
         catalog_feature_level: 0,
         stored_snapshot: None,
         machine_kind: MachineKind::InMemory,
+        is_built_in: false,
         initial_state: None,
         first_sequence: 1,
         unix_seconds: 1_700_000_000,

@@ -111,7 +111,10 @@ impl<'a> Archives<'a> {
         };
         let mut copy = || {
             let point = RestorePoint::named(archive, &name)?;
-            check_kind(point.state(), kind)?;
+            // A store writes the same snapshots in memory and on disk.
+            if !self.group.is_private {
+                check_kind(point.state(), kind)?;
+            }
             self.copy(fetch, &point, copied_count)
         };
         let what = format!("group {group_id} cannot begin with the backup {name}");
@@ -198,7 +201,9 @@ impl<'a> Archives<'a> {
                 .check_room(&SnapshotSize { blocks: state.blocks.clone(), ..Default::default() })?;
         }
         let mut keys = self.copy_state(fetch, point, builder.as_mut(), copied_count)?;
-        let mut last_user_index = membership.last_user_index;
+        let is_on_disk = self.group.machine_kind == MachineKind::OnDisk;
+        let mut last_user_index =
+            is_on_disk.then(|| membership.last_user_index.unwrap_or(state.point.index));
         if point.has_entries() {
             let stored = StoredKeys::decode(&keys, state.point.index, &state.point.membership)?;
             let mut replay = Replay::new(stored, state.point.index);

@@ -65,6 +65,7 @@ impl Openings {
             feature_level: FEATURE_LEVEL,
             catalog_feature_level: catalog.map_or(0, |it| it.status().feature_level as u32),
             machine_kind: hosted.queue().kind,
+            is_built_in: hosted.handle().is_private,
             stored_snapshot: newest.filter(|newest| !newest.has_only_keys()).map(|newest| {
                 let SnapshotPoint { snapshot, index, term, membership, .. } = newest.point.clone();
                 Box::new(SnapshotMeta { snapshot, index, term, membership })

@@ -106,6 +106,8 @@ struct GroupResources {
     counters: Arc<Counters>,
     /// Held by the catalog that may call its factory. The last callbacks outlast a catalog's stop.
     has_factory: AtomicBool,
+    /// Once they are set, they replace those in the options of every group.
+    backup_keys: Mutex<Option<Vec<BackupKey>>>,
 }
 
 /// The inputs for constructing a node handle.
@@ -203,6 +205,7 @@ impl NodeHandle {
                 budget: Arc::new(MemoryBudget::new(options.memory_bytes_max, Arc::new(notify))),
                 counters: Arc::default(),
                 has_factory: AtomicBool::new(false),
+                backup_keys: Mutex::default(),
             },
             config: Config {
                 state_owner: StateOwner::new(
@@ -255,6 +258,11 @@ impl NodeHandle {
         charter: Option<Arc<Charter>>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
+        if options.store_directory.is_some() && !machine.is_private {
+            let message = "`store_directory` is only for stores: a state machine of the program \
+                           keeps its own files";
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
         self.check_not_barred(options.group_id)?;
         self.inventory.check_state_deleted(options.group_id)?;
         let key = self.groups.next_key.fetch_add(1, Ordering::Relaxed);
@@ -272,6 +280,9 @@ impl NodeHandle {
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
         self.groups.running.add(&group)?;
+        if let Some(keys) = &*self.groups.backup_keys.lock() {
+            group.set_backup_keys(keys.clone());
+        }
         if let Err(error) = self.command(LoopCommand::StartGroup { group: group.clone(), machine })
         {
             // Another thread may have found the group meanwhile, and be waiting for it to stop.
@@ -327,11 +338,12 @@ impl NodeHandle {
         }
     }
 
-    pub(crate) fn set_backup_keys(&self, group_id: GroupId, keys: Vec<BackupKey>) -> Result<()> {
-        let message = format!("group {group_id} does not run on this node");
-        let group = self.group(group_id).ok_or(Error::rejected(Code::GroupNotFound, message))?;
-        self.stores.backup_schedule.set_keys(&group, keys);
-        Ok(())
+    pub(crate) fn set_backup_keys(&self, keys: Vec<BackupKey>) {
+        let mut replaced = self.groups.backup_keys.lock();
+        for group in self.groups() {
+            self.stores.backup_schedule.set_keys(&group, keys.clone());
+        }
+        *replaced = Some(keys);
     }
 
     pub(crate) fn archives_of<'a>(&'a self, group: &'a GroupHandle) -> Archives<'a> {

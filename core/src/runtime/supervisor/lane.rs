@@ -57,6 +57,8 @@ pub(crate) enum Lane {
     Catalog,
     /// Reads the backups from which the catalog is to create groups.
     Verification,
+    /// Reads the files of stores.
+    KeyRead,
     /// Runs the work of `Scheduler::spawn_blocking`.
     Task,
 }
@@ -85,6 +87,7 @@ impl Lane {
             Lane::Connect => ("libraft-connect", CONNECTOR_CALLS_MAX),
             Lane::Identify => ("libraft-peer-id", 16),
             Lane::Catalog | Lane::Verification => ("libraft-catalog", 8),
+            Lane::KeyRead => ("libraft-keys", 64),
             Lane::Task => ("libraft-task", usize::MAX),
         }
     }
@@ -102,7 +105,8 @@ impl Lane {
 
     /// Whether it accepts jobs while the node closes, because a caller waits for each of them.
     pub(super) fn outlasts_stop(self) -> bool {
-        self.calls_storage() || matches!(self, Lane::Catalog | Lane::Verification | Lane::Task)
+        self.calls_storage()
+            || matches!(self, Lane::Catalog | Lane::Verification | Lane::KeyRead | Lane::Task)
     }
 
     fn calls_storage(self) -> bool {

@@ -226,7 +226,7 @@ impl StoreClient {
         while page.more && page.items.len() as u64 != query.limit {
             let last = page.items.last().ok_or_else(unexpected_answer)?;
             let rest = Query {
-                range: query.range.after(&last.key),
+                range: query.range.after(&last.key, query.reverse),
                 revision: if query.revision == 0 { page.revision } else { query.revision },
                 limit: query.limit.saturating_sub(page.items.len() as u64),
                 count: false,

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use super::route::{call, Backend};
 use super::{Closer, RetryBackoff, StoreClient};
-use crate::store::invalid;
-use crate::store::member::StoreMember;
+use crate::store::member::{disk_of, StoreMachine, StoreMember};
 use crate::store::request::{content, handler_name, MemberIdentity, StoreAnswer, StoreRequest};
 use crate::store::waiting::{detach, unless, Latch};
+use crate::store::{absolute, invalid};
 use crate::{
-    CallLimits, Code, ControlClient, Error, GroupId, GroupOptions, Machine, Node, NodeOptions,
-    Result, Scheduler,
+    CallLimits, Code, ControlClient, Error, GroupId, GroupOptions, Node, NodeOptions, Result,
+    Scheduler,
 };
 
 /// How long a process waits for the one that runs the node to answer, or for one to take over.
@@ -32,24 +32,16 @@ pub(in crate::store) struct SharedDirectory {
 }
 
 impl SharedDirectory {
-    pub fn shared(mut node: NodeOptions, group: GroupOptions) -> Result<SharedDirectory> {
+    pub fn shared(mut node: NodeOptions, mut group: GroupOptions) -> Result<SharedDirectory> {
         node.check()?;
+        group.check()?;
         // The process may change its working directory before it takes over.
-        let others = [&mut node.snapshot_directory, &mut node.log_directory];
+        let others =
+            [&mut node.snapshot_directory, &mut node.log_directory, &mut group.store_directory];
         for directory in others.into_iter().flatten().chain([&mut node.directory]) {
             *directory = absolute(directory.clone())?;
         }
-        let own = group.initial_members.iter().find(|member| member.node_id == node.node_id);
-        let is_unset = node.listen_address == NodeOptions::default().listen_address
-            && node.advertised_address.is_empty();
-        if is_unset {
-            if let Some(own) = own {
-                node.listen_address = own.address.clone();
-                if !has_any_port(&own.address) {
-                    node.advertised_address = own.address.clone();
-                }
-            }
-        }
+        node.listen_as_member(&group);
         let directory = node.directory.clone();
         let group_id = group.group_id;
         Ok(SharedDirectory { directory, group_id, options: Some((node, group)) })
@@ -231,21 +223,12 @@ fn run(options: &NodeOptions, group: &GroupOptions) -> Result<Arc<StoreMember>> 
     let node = Node::open(options.clone())?;
     let mut group = group.clone();
     if let [only] = &mut group.initial_members[..] {
-        if only.node_id == options.node_id && has_any_port(&only.address) {
+        if only.node_id == options.node_id && only.address.ends_with(":0") {
             only.address = node.status()?.address;
         }
     }
-    let member = StoreMember::start(&node, group, true, Machine::concurrent)?;
+    let disk = disk_of(&group)?;
+    let member = StoreMember::start(&node, group, disk, true, StoreMachine::into_machine)?;
     tracing::info!(process = std::process::id(), "this process runs the store's node");
     Ok(member)
-}
-
-fn has_any_port(address: &str) -> bool {
-    address.ends_with(":0")
-}
-
-fn absolute(directory: PathBuf) -> Result<PathBuf> {
-    std::path::absolute(&directory).map_err(|error| {
-        Error::from_io("resolve", format_args!("'{}'", directory.display()), &error)
-    })
 }

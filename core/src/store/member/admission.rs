@@ -6,7 +6,8 @@
 //! Linearizable reads have a third, so that they leave the group's limits to the writes, and do not
 //! all complete in one turn of the event loop. Long reads have a fourth, so that they neither pile
 //! up their items nor keep timers waiting. Those of readers have a fifth: locks and watches need
-//! long reads too, and must not wait for a reader's.
+//! long reads too, and must not wait for a reader's. Reads of a file have a sixth, so that a disk
+//! that hangs takes few of the node's threads.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ const SMALL_BYTES_MAX: u64 = 4 << 10;
 const IN_FLIGHT_MAX: CallLoad = CallLoad { count: 4096, bytes: 4 << 20 };
 /// What may be in flight in addition to the bytes that have completed recently.
 const IN_FLIGHT_BYTES_MIN: u64 = 64 << 10;
+const FILE_READS_MAX: CallLoad = CallLoad { count: 8, bytes: 0 };
 const LONG_READS_MAX: CallLoad = CallLoad { count: 4, bytes: 0 };
 
 #[derive(Clone, Copy, Default)]
@@ -50,6 +52,7 @@ pub(super) struct CallAdmission {
     reads: Arc<AdmissionQueue>,
     long_reads: Arc<AdmissionQueue>,
     long_reads_of_readers: Arc<AdmissionQueue>,
+    file_reads: Arc<AdmissionQueue>,
 }
 
 struct AdmissionQueue {
@@ -91,7 +94,8 @@ impl CallAdmission {
         };
         let [small, large, reads] = [in_flight_max; 3].map(queue);
         let [long_reads, long_reads_of_readers] = [LONG_READS_MAX; 2].map(queue);
-        CallAdmission { small, large, reads, long_reads, long_reads_of_readers }
+        let file_reads = queue(FILE_READS_MAX);
+        CallAdmission { small, large, reads, long_reads, long_reads_of_readers, file_reads }
     }
 
     /// **Errors**: `Busy` if too many are waiting.
@@ -104,6 +108,11 @@ impl CallAdmission {
         let is_reader = role == ClientRole::Read;
         let queue = if is_reader { &self.long_reads_of_readers } else { &self.long_reads };
         queue.admit(0).await
+    }
+
+    /// **Errors**: `Busy` if too many are waiting.
+    pub async fn admit_file_read(&self) -> Result<Permit> {
+        self.file_reads.admit(0).await
     }
 
     /// **Errors**: `Busy` if too many writes are waiting.

@@ -8,14 +8,15 @@ use futures_channel::oneshot;
 use super::watchers::Watchers;
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{
-    AppliedEntry, ConcurrentStateMachine, MachineResult, PreparedSnapshot, SnapshotReader,
-    SnapshotWriter,
+    AppliedEntry, ConcurrentStateMachine, MachineError, MachineResult, OnDiskStateMachine,
+    PreparedSnapshot, SnapshotReader, SnapshotWriter,
 };
 use crate::os::lock::{Mutex, RwLock};
-use crate::store::state::{restore, Grant, HistoryView, StateSnapshot, StateSummary, StoreState};
+use crate::store::state::{Grant, HistoryView, StateSnapshot, StateSummary};
+use crate::store::state::{StoreFile, StoreState, UnsyncedCommit};
 use crate::store::waiting::Latch;
-use crate::store::{LeaseId, Response, StoreStatus};
-use crate::{Bytes, Code, Error, Registration, Scheduler};
+use crate::store::{LeaseId, Response, Revision, StoreStatus};
+use crate::{Bytes, Code, Error, Index, Machine, Registration, Result, Scheduler};
 
 /// Readers get a turn after this many entries.
 const STEP_ENTRIES: usize = 256;
@@ -26,13 +27,15 @@ const SHORT_RESULT_BYTES_MAX: usize = 4 << 10;
 
 /// The state machine of a store. Programs need this type only to wrap it: see
 /// [`Store::start_with`](crate::Store::start_with). Its entries are [`Command`]s, and its results
-/// [`Response`]s. `apply` never fails.
+/// [`Response`]s. With `store_directory` it is an [`OnDiskStateMachine`], and otherwise a
+/// [`ConcurrentStateMachine`]. `apply` fails only if its file does.
 ///
 /// [`Command`]: crate::store::Command
 /// [`Response`]: crate::store::Response
 pub struct StoreMachine {
     pub(super) applied: Arc<AppliedStore>,
     pub(super) scheduler: Scheduler,
+    pub(super) file: Option<StoreFile>,
 }
 
 /// A view of a [`StoreMachine`], which is saved while entries are applied.
@@ -57,7 +60,7 @@ pub(super) struct AppliedStore {
 
 struct CurrentState {
     /// A restore replaces the whole lock, so that reads and saves in progress finish on the old
-    /// state.
+    /// state, if that is in memory.
     state: Arc<RwLock<StoreState>>,
     summary: StateSummary,
     leases: LeaseChanges,
@@ -96,7 +99,7 @@ impl AppliedStore {
         self.current.lock().state.clone()
     }
 
-    /// If `state` is locked, continues on the thread that unlocks it.
+    /// For a state in memory. If it is locked, continues on the thread that unlocks it.
     pub async fn read<T>(
         &self,
         state: &RwLock<StoreState>,
@@ -120,10 +123,11 @@ impl AppliedStore {
         }
     }
 
-    /// Frees compacted history, unless the state is in use.
+    /// For a state in memory: frees compacted history, unless the state is in use. A file frees it
+    /// as it is written, since only that needs the pages.
     pub fn sweep(&self, changes_max: usize) {
         if let Some(mut state) = self.state().try_write() {
-            state.keyspace.sweep(changes_max);
+            state.keyspace.sweep(changes_max, 0);
         }
         self.wake_readers();
     }
@@ -132,8 +136,20 @@ impl AppliedStore {
         self.current.lock().summary.clone()
     }
 
-    pub fn history(&self) -> HistoryView {
+    /// Whether its file is known to have failed.
+    pub fn has_failed(&self) -> bool {
+        let state = self.state();
+        let failure = state.try_read().and_then(|state| state.keyspace.check().err());
+        failure.is_some_and(|error| matches!(error.code, Code::Io | Code::Corrupted))
+    }
+
+    /// `None` if the state is on disk.
+    pub fn history(&self) -> Option<HistoryView> {
         self.current.lock().summary.history.clone()
+    }
+
+    pub fn revision(&self) -> Revision {
+        self.current.lock().summary.status.revision
     }
 
     pub fn status(&self) -> StoreStatus {
@@ -159,40 +175,81 @@ impl AppliedStore {
     }
 }
 
+impl StoreMachine {
+    /// The state machine of the kind that its options ask for.
+    pub(in crate::store) fn into_machine(self) -> Machine {
+        if self.file.is_some() {
+            Machine::on_disk(self)
+        } else {
+            Machine::concurrent(self)
+        }
+    }
+
+    fn apply_step(&self, entries: &[AppliedEntry], mut emit: impl FnMut(Bytes)) -> Result<()> {
+        let applied = &self.applied;
+        let lock = applied.state();
+        let mut state = lock.write();
+        let formation = state.formation();
+        for entry in entries {
+            emit(state.apply(entry));
+        }
+        let recent = state.keyspace.take_recent();
+        let summary = state.summary();
+        let mut leases = state.take_lease_changes();
+        state.keyspace.check()?;
+
+        let mut current = applied.current.lock();
+        current.summary = summary;
+        current.leases.changed.append(&mut leases);
+        drop(current);
+
+        let revision = state.keyspace.revision();
+        let wakeups = match recent.keys().filter(|_keys| state.formation() == formation) {
+            Some(keys) => applied.watchers.advance(keys, revision),
+            None => applied.watchers.jump(revision),
+        };
+        state.keyspace.sweep(2 * recent.count.max(entries.len()), 2 * recent.bytes);
+        let is_commit_due = state.is_commit_due();
+        drop(state);
+        wakeups.send(&self.scheduler);
+        applied.wake_readers();
+        if is_commit_due {
+            self.sync_file()?;
+        }
+        Ok(())
+    }
+
+    /// Reads go on during the sync.
+    fn sync_file(&self) -> Result<()> {
+        let commit = self.applied.state().write().commit_file()?;
+        commit.map_or(Ok(()), UnsyncedCommit::sync)
+    }
+
+    fn replace_state(&self, state: StoreState) {
+        let state = CurrentState::of(state);
+        let revision = state.summary.status.revision;
+        let replaced = std::mem::replace(&mut *self.applied.current.lock(), state);
+        if !is_on(Bug::LetWatchersSleepThroughASnapshot) {
+            self.applied.watchers.jump(revision).send(&self.scheduler);
+        }
+        drop(replaced);
+    }
+
+    fn close_file(&self, code: Code, reason: &str) {
+        if self.file.is_some() {
+            self.applied.state().write().close_file(Error::rejected(code, reason));
+        }
+    }
+}
+
 impl ConcurrentStateMachine for StoreMachine {
     type Snapshot = StoreSnapshot;
 
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
-        let applied = &self.applied;
-        let lock = self.applied.state();
         let mut results = Vec::with_capacity(entries.len());
         let mut room = RESULTS_BYTES_MAX;
         for step in entries.chunks(STEP_ENTRIES) {
-            let mut state = lock.write();
-            let before = state.keyspace.revision();
-            let formation = state.formation();
-            let all = step.iter().map(|entry| state.apply(entry.index, &entry.data));
-            results.extend(all.map(|result| keep_if_room(result, &mut room)));
-
-            let mut current = applied.current.lock();
-            current.summary = state.summary();
-            current.leases.changed.append(&mut state.leases.take_changed());
-            drop(current);
-
-            let revision = state.keyspace.revision();
-            let mut changes = 0;
-            let wakeups = if state.formation() == formation {
-                let history = state.keyspace.history();
-                let all = history.after(before).inspect(|_| changes += 1);
-                let keys = all.map(|new| (new.cursor(), new.record.key()));
-                applied.watchers.advance(keys, revision)
-            } else {
-                applied.watchers.jump(revision)
-            };
-            state.keyspace.sweep(2 * changes.max(step.len()));
-            drop(state);
-            wakeups.send(&self.scheduler);
-            applied.wake_readers();
+            self.apply_step(step, |result| results.push(keep_if_room(result, &mut room)))?;
         }
         Ok(results)
     }
@@ -204,14 +261,42 @@ impl ConcurrentStateMachine for StoreMachine {
     }
 
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
-        let restored = CurrentState::of(restore(reader)?);
-        let revision = restored.summary.status.revision;
-        let replaced = std::mem::replace(&mut *self.applied.current.lock(), restored);
-        if !is_on(Bug::LetWatchersSleepThroughASnapshot) {
-            self.applied.watchers.jump(revision).send(&self.scheduler);
-        }
-        drop(replaced);
+        let index = reader.info().index;
+        let close_old =
+            || self.close_file(Code::Unreachable, "the store is replaced by a snapshot");
+        let state = match &self.file {
+            Some(file) => file.restore(reader, index, close_old),
+            None => StoreState::restore(reader),
+        };
+        self.replace_state(state?);
         Ok(())
+    }
+}
+
+impl OnDiskStateMachine for StoreMachine {
+    type Snapshot = StoreSnapshot;
+
+    fn open(&mut self) -> MachineResult<Index> {
+        let file = self.file.as_ref().ok_or(MachineError::new("there is no `store_directory`"))?;
+        let (state, index) = file.open()?;
+        self.replace_state(state);
+        Ok(index)
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        ConcurrentStateMachine::apply(self, entries)
+    }
+
+    fn sync(&mut self) -> MachineResult<()> {
+        Ok(self.sync_file()?)
+    }
+
+    fn prepare_snapshot(&mut self) -> MachineResult<StoreSnapshot> {
+        ConcurrentStateMachine::prepare_snapshot(self)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        ConcurrentStateMachine::restore_snapshot(self, reader)
     }
 }
 
@@ -228,6 +313,7 @@ fn keep_if_room(result: Bytes, room: &mut usize) -> Bytes {
 
 impl Drop for StoreMachine {
     fn drop(&mut self) {
+        self.close_file(Code::Stopped, "the store is closed");
         self.applied.ended.set();
         let handlers = std::mem::take(&mut *self.applied.handlers.lock());
         drop(handlers);
@@ -265,7 +351,8 @@ mod tests {
     fn the_results_of_a_batch_are_bounded_and_a_discarded_one_has_an_unknown_outcome() {
         use crate::store::{Command, Operation, Txn, VALUE_BYTES_MAX};
         let scheduler = Scheduler::new().unwrap();
-        let mut machine = StoreMachine { applied: Arc::new(AppliedStore::new()), scheduler };
+        let mut machine =
+            StoreMachine { applied: Arc::new(AppliedStore::new()), scheduler, file: None };
         let mut operations = vec![Operation::put("large", vec![7; VALUE_BYTES_MAX])];
         operations.extend(vec![Operation::get("large"); 40]);
         operations.push(Operation::get("absent"));
@@ -273,7 +360,7 @@ mod tests {
             let command = Command::Txn { txn: Txn::from(operation), applied_index: 0 };
             AppliedEntry::new(index, command.encode().unwrap())
         }));
-        let results = machine.apply(&entries).unwrap();
+        let results = ConcurrentStateMachine::apply(&mut machine, &entries).unwrap();
         assert!(results.iter().map(Bytes::len).sum::<usize>() <= RESULTS_BYTES_MAX);
         let outcome = |at: usize| Response::decode(&results[at]).err().map(|error| error.outcome);
         assert_eq!([1, 40, 41].map(outcome), [None, Some(crate::Outcome::Unknown), None]);

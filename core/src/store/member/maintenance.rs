@@ -46,6 +46,7 @@ pub(super) struct StoreMaintenance {
     expiring_keys: ExclusiveTask,
     compacting: ExclusiveTask,
     ticking: ExclusiveTask,
+    reporting: ExclusiveTask,
 }
 
 /// A task of which only one runs at a time.
@@ -93,6 +94,7 @@ impl StoreMaintenance {
             expiring_keys: ExclusiveTask::default(),
             compacting: ExclusiveTask::default(),
             ticking: ExclusiveTask::default(),
+            reporting: ExclusiveTask::default(),
             member: member.clone(),
         };
         let rounds = async {
@@ -119,7 +121,12 @@ impl StoreMaintenance {
         let member = self.member.clone();
         let Ok(group) = member.group.status() else { return };
         member.observe(&group);
-        member.applied.sweep(SWEPT_PER_ROUND);
+        if !member.is_on_disk {
+            member.applied.sweep(SWEPT_PER_ROUND);
+        } else if member.applied.has_failed() && group.failure.is_none() {
+            // A read has found that. Any entry makes `apply` report it, which stops the replica.
+            self.reporting.propose(&member, Command::Renew(Vec::new()));
+        }
         let summary = member.applied.summary();
         let leases = member.applied.take_lease_changes();
         // After those: every entry that they reflect was proposed before this time.

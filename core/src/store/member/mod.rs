@@ -9,6 +9,7 @@ mod maintenance;
 mod metrics;
 mod range_tree;
 mod reads;
+mod start;
 mod watchers;
 
 use std::future::Future;
@@ -20,30 +21,29 @@ use std::time::Duration;
 use futures_channel::oneshot;
 
 pub use self::machine::{StoreMachine, StoreSnapshot};
+pub(super) use self::start::disk_of;
+pub(crate) use self::start::{delete_file, NewMember};
 
 use self::admission::{CallAdmission, Permit};
 use self::expiry::LeaseDeadlines;
 use self::machine::AppliedStore;
-use self::maintenance::StoreMaintenance;
 use super::command::{decode, encode, unexpected_answer};
 use super::request::{
     handler_name, Freshness, MemberIdentity, StoreAnswer, StoreRequest, WriteKind,
 };
 use super::state::{StateSummary, StoreState};
-use super::waiting::{detach, unless, Deadline, Latch};
-use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Page, Query, Response};
+use super::waiting::{unless, Deadline, Latch};
+use super::{without_effect, Command, LeaseId, LeaseInfo, Page, Query, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
-    Bytes, ClientRole, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node,
-    Outcome, Pending, Problem, Registration, Result, Scheduler,
+    Bytes, ClientRole, Code, Completion, Error, Group, GroupStatus, Index, Node, Outcome, Pending,
+    Problem, Registration, Result, Scheduler,
 };
 
 /// An answer for another process is copied, often on the event loop. So the items of a range are
 /// sent in parts of about this size.
 const PART_BYTES: usize = 1 << 20;
-/// A batch of renewals fits into this.
-const PROPOSAL_BYTES_MIN: u64 = 4096;
 
 pub(super) struct StoreMember {
     node: Node,
@@ -53,6 +53,7 @@ pub(super) struct StoreMember {
     election_timeout: Duration,
     proposal_bytes_max: u64,
     is_shared: bool,
+    is_on_disk: bool,
     applied: Arc<AppliedStore>,
     admission: CallAdmission,
     lease_deadlines: Mutex<LeaseDeadlines>,
@@ -73,51 +74,6 @@ pub(super) struct StoreMember {
 }
 
 impl StoreMember {
-    /// `is_shared` says that the node runs nothing else. **Errors**: those of
-    /// [`Node::start_group`].
-    pub fn start(
-        node: &Node,
-        options: GroupOptions,
-        is_shared: bool,
-        wrap: impl FnOnce(StoreMachine) -> Machine,
-    ) -> Result<Arc<StoreMember>> {
-        if options.proposal_bytes_max < PROPOSAL_BYTES_MIN {
-            return Err(invalid(format!(
-                "`proposal_bytes_max` is {}, but a store needs {PROPOSAL_BYTES_MIN} for its leases",
-                options.proposal_bytes_max
-            )));
-        }
-        let scheduler = node.scheduler()?;
-        let applied = Arc::new(AppliedStore::new());
-        let machine = StoreMachine { applied: applied.clone(), scheduler: scheduler.clone() };
-        let machine = wrap(machine).on_reserved_threads().private();
-        let member = Arc::new(StoreMember {
-            node: node.clone(),
-            scheduler,
-            timeout: Duration::from_millis(options.proposal_timeout_ms),
-            election_timeout: node.election_timeout(),
-            proposal_bytes_max: options.proposal_bytes_max,
-            is_shared,
-            admission: CallAdmission::new(&options),
-            group: node.start_group(options, machine)?,
-            applied,
-            lease_deadlines: Mutex::default(),
-            start_index: OnceLock::new(),
-            replayed: Latch::default(),
-            caught_up: Latch::default(),
-            is_leaderless: AtomicBool::new(false),
-            problems: Arc::default(),
-            handlers: Mutex::default(),
-        });
-        match member.add_handlers() {
-            Ok(handlers) if is_shared => *member.handlers.lock() = handlers,
-            Ok(handlers) => member.applied.keep_until_end(handlers),
-            Err(error) => return member.group.stop().on_complete_quick(drop).and(Err(error)),
-        }
-        detach(&member.scheduler, StoreMaintenance::run(member.clone()));
-        Ok(member)
-    }
-
     pub fn group(&self) -> &Group {
         &self.group
     }
@@ -157,9 +113,10 @@ impl StoreMember {
             return false;
         };
         let proposal = self.group.propose(command).timeout(timeout);
+        let result_of = self.result_counter();
         let proposed = proposal.on_complete_quick(move |completion| {
             drop(permit);
-            on_completion(completion.map(|completion| completion.result));
+            on_completion(completion.map(result_of));
         });
         proposed.is_ok()
     }
@@ -200,7 +157,7 @@ impl StoreMember {
                 }
                 StoreAnswer::Range(match part_bytes {
                     Some(bytes) => self.part_of_range(query, bytes, role, deadline).await?,
-                    None => reads::range(&self.applied, &self.scheduler, query, usize::MAX).await?,
+                    None => reads::range(self, query, usize::MAX, deadline).await?,
                 })
             }
             StoreRequest::Changes { range, from, wait } => {
@@ -212,9 +169,9 @@ impl StoreMember {
                 self.reach(*freshness, deadline).await?;
                 StoreAnswer::Status(self.applied.status())
             }
-            StoreRequest::Lease(id) => StoreAnswer::Lease(
-                self.inspect(role, deadline, |state| self.lease_info(state, *id)).await?,
-            ),
+            StoreRequest::Lease(id) => {
+                StoreAnswer::Lease(self.lease_info(*id, role, deadline).await?)
+            }
             StoreRequest::Leases => {
                 let ids = |state: &StoreState| state.leases.iter().map(|(id, _)| id).collect();
                 StoreAnswer::Leases(self.inspect(role, deadline, ids).await?)
@@ -247,11 +204,11 @@ impl StoreMember {
         role: ClientRole,
         end: Deadline<'_>,
     ) -> Result<Page> {
-        if let Some(page) = reads::short_range(&self.applied, query).await? {
+        if let Some(page) = reads::short_range(self, query, end).await? {
             return Ok(page);
         }
         let _permit = self.begin_long_read(role, end).await?;
-        reads::range(&self.applied, &self.scheduler, query, bytes).await
+        reads::range(self, query, bytes, end).await
     }
 
     /// Waits for its turn, and leaves the event loop.
@@ -303,9 +260,10 @@ impl StoreMember {
             // A reader adds nothing to the log, and so gives the other members no work.
             StoreRequest::Write { command, .. } if role == ClientRole::Read => {
                 let deadline = Deadline::after(&member.scheduler, timeout);
-                member
-                    .inspect(role, deadline, |state| StoreAnswer::Write(state.read(command)))
-                    .await
+                member.reach(Freshness::Linearizable, deadline).await?;
+                let _permit = member.begin_long_read(role, deadline).await?;
+                let result = reads::txn(&member, command.clone(), deadline).await?;
+                Ok(StoreAnswer::Write(Response::encode(Ok(Response::Txn(result)))))
             }
             StoreRequest::Write { command, kind } => {
                 let _write = member.group.admit_remote_write()?;
@@ -363,7 +321,7 @@ impl StoreMember {
         drop(permit);
         // The group repeats a proposal that was lost, and no other could overtake this one.
         match end.limit(completed).await {
-            Ok(Some(Ok(completion))) => completion.map(|completion| completion.result),
+            Ok(Some(Ok(completion))) => completion.map(self.result_counter()),
             Ok(_) => Err(self.timed_out(
                 Outcome::Unknown,
                 "the write has not completed in time, but may still be applied",
@@ -463,24 +421,43 @@ impl StoreMember {
     }
 
     /// A linearizable read that may take milliseconds.
-    async fn inspect<T>(
+    async fn inspect<T: Send + 'static>(
         &self,
         role: ClientRole,
         end: Deadline<'_>,
-        read: impl FnOnce(&StoreState) -> T,
+        read: impl FnOnce(&StoreState) -> T + Send + 'static,
     ) -> Result<T> {
         self.reach(Freshness::Linearizable, end).await?;
         let _permit = self.begin_long_read(role, end).await?;
-        Ok(self.applied.read(&self.applied.state(), read).await)
+        reads::read(self, &self.applied.state(), end, |state| Ok(read(state))).await
     }
 
-    fn lease_info(&self, state: &StoreState, id: LeaseId) -> Option<LeaseInfo> {
-        state.leases.get(id).map(|grant| LeaseInfo {
+    async fn lease_info(
+        &self,
+        id: LeaseId,
+        role: ClientRole,
+        end: Deadline<'_>,
+    ) -> Result<Option<LeaseInfo>> {
+        let read = move |state: &StoreState| {
+            state.leases.get(id).map(|grant| (grant, state.keyspace.keys_of(id).collect()))
+        };
+        Ok(self.inspect(role, end, read).await?.map(|(grant, keys)| LeaseInfo {
             id,
             ttl: Duration::from_millis(grant.ttl_ms),
             remaining: self.lease_deadlines.lock().remaining(id, grant),
-            keys: state.keyspace.keys_of(id).map(Bytes::copy_from_slice).collect(),
-        })
+            keys,
+        }))
+    }
+
+    /// Returns what takes the result of a proposal, and counts a refusal by the quota.
+    fn result_counter(&self) -> impl FnOnce(Completion) -> Bytes + Send + 'static {
+        let count_failure = self.group.failure_counter();
+        move |Completion { result, .. }| {
+            if let Some(code @ Code::QuotaExceeded) = Response::refusal_code(&result) {
+                count_failure(code);
+            }
+            result
+        }
     }
 
     fn has_leader(&self) -> bool {

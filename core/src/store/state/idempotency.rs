@@ -58,6 +58,12 @@ impl TxnReceipts {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
     }
 
+    pub fn after(&self, index: Index) -> impl Iterator<Item = &TxnReceipt> {
+        let first = self.chunks.partition_point(|chunk| chunk[chunk.len() - 1].index <= index);
+        let receipts = self.chunks.range(first..).flat_map(|chunk| chunk.iter());
+        receipts.skip_while(move |receipt| receipt.index <= index)
+    }
+
     fn at(&self, index: Index) -> Option<&TxnReceipt> {
         let later = self.chunks.partition_point(|chunk| chunk[0].index <= index);
         let chunk = &self.chunks[later.checked_sub(1)?];

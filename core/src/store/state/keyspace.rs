@@ -1,54 +1,80 @@
 //! The keys, with all their versions since the last compaction.
 //!
-//! Compaction only moves a number. [`Keyspace::sweep`] frees the memory later, in small steps,
+//! Compaction only moves a number. [`Keyspace::sweep`] frees the space later, in small steps,
 //! except what a reader has pinned. No result depends on how far a member has swept.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::borrow::Cow;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
 
-use super::history::{ChangeHistory, HistoryView, KeyChange};
-use super::index::KeyIndex;
-use super::key::Key;
+use serde::{Deserialize, Serialize};
+
+use super::disk::Tables;
+use super::history::{check_retained, HistoryRead, KeyChange};
+use super::map::{KeyBounds, Records, StoreMap, Sweep};
+use super::memory::{HistoryView, MemoryMap};
 use super::record::{KeyRecord, RecordHeader};
-use super::versions::Versions;
 use crate::deliberate::{is_on, Bug};
-use crate::os::lock::{Mutex, RwLock, RwLockReadGuard};
-use crate::store::{KeyRange, LeaseId, Page, Query, Revision};
-use crate::{Code, Error, Result};
+use crate::os::lock::Mutex;
+use crate::store::{copied, Cursor, EventPage, KeyRange, LeaseId, Page, Query, Revision};
+use crate::{Bytes, Code, Error, Result};
+
+/// Work on any number of keys holds this many in memory at a time.
+const STEP_KEYS: usize = 1024;
+/// Limit on the records of [`RecentChanges`].
+const RECENT_MAX: usize = 32_768;
 
 pub(in crate::store) struct Keyspace {
-    keys: KeyIndex,
-    history: Arc<RwLock<ChangeHistory>>,
-    /// The keys that have a lease.
-    attached: BTreeSet<(LeaseId, Box<[u8]>)>,
+    map: StoreMap,
+    counts: KeyCounts,
+    uncommitted: Uncommitted,
+    recent: RecentChanges,
+    pins: Mutex<Vec<Weak<RangeInclusive<Revision>>>>,
+}
+
+/// All that a keyspace has besides its map.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct KeyCounts {
     /// That of the last commit.
     revision: Revision,
-    /// How many changes were made since. They have the next revision.
-    uncommitted: u32,
+    compacted: Revision,
     live_keys: u64,
     live_bytes: u64,
-    pins: Mutex<Vec<Weak<RangeInclusive<Revision>>>>,
-    /// The compacted changes whose predecessors are still pinned, in order.
-    unswept: VecDeque<Unswept>,
+    /// What all changes have made history, and those through the compacted revision.
+    total_bytes: u64,
+    compacted_bytes: u64,
 }
 
-/// While it exists, what reads at these revisions need is not swept. Later versions are, so a slow
-/// reader keeps at most one state in memory.
+/// The changes since the last commit. They have the next revision.
+#[derive(Default)]
+struct Uncommitted {
+    count: u32,
+    put_bytes: u64,
+    deleted_bytes: u64,
+    /// The leases that have lost a key.
+    detached: Vec<LeaseId>,
+}
+
+/// The changes since [`Keyspace::take_recent`]. Not replicated.
+#[derive(Default)]
+pub(in crate::store) struct RecentChanges {
+    /// Those of the first ones.
+    records: Vec<KeyRecord>,
+    pub count: usize,
+    pub bytes: u64,
+}
+
+/// While it exists, what reads at these revisions need is not swept.
 pub(in crate::store) struct RevisionPin(#[allow(dead_code)] Arc<RangeInclusive<Revision>>);
 
-struct Unswept {
-    key: Box<[u8]>,
-    revision: Revision,
-    is_tombstone: bool,
-}
-
 /// A read of a range, which may release the lock of the state between its steps.
-pub(in crate::store) struct Scan<'a> {
-    query: &'a Query,
+pub(in crate::store) struct Scan {
+    /// The keys that it has yet to examine.
+    rest: KeyBounds,
     revision: Revision,
-    /// The key at which the next step begins, after the first.
-    next: Option<Box<[u8]>>,
+    limit: u64,
+    keys_only: bool,
+    counts_all: bool,
     /// No further item is returned once this is used up.
     pub bytes_left: usize,
     pub page: Page,
@@ -56,17 +82,8 @@ pub(in crate::store) struct Scan<'a> {
 
 impl Default for Keyspace {
     fn default() -> Keyspace {
-        Keyspace {
-            keys: KeyIndex::default(),
-            history: Arc::default(),
-            attached: BTreeSet::new(),
-            revision: 1,
-            uncommitted: 0,
-            live_keys: 0,
-            live_bytes: 0,
-            pins: Mutex::default(),
-            unswept: VecDeque::new(),
-        }
+        let counts = KeyCounts { revision: 1, ..KeyCounts::default() };
+        Keyspace::new(StoreMap::Memory(MemoryMap::default()), counts)
     }
 }
 
@@ -74,92 +91,141 @@ impl Default for Keyspace {
 impl Keyspace {
     /// Includes uncommitted changes, as all reads do.
     pub fn revision(&self) -> Revision {
-        self.revision + u64::from(self.uncommitted > 0)
+        self.counts.revision + u64::from(self.uncommitted.count > 0)
     }
 
-    pub fn history(&self) -> RwLockReadGuard<'_, ChangeHistory> {
-        self.history.read()
-    }
-
-    pub fn history_view(&self) -> HistoryView {
-        HistoryView::new(self.history.clone(), self.revision)
+    pub fn compacted(&self) -> Revision {
+        self.counts.compacted
     }
 
     pub fn live_keys(&self) -> u64 {
-        self.live_keys
+        self.counts.live_keys
     }
 
     pub fn live_bytes(&self) -> u64 {
-        self.live_bytes
+        self.counts.live_bytes
     }
 
-    pub fn get(&self, key: &[u8]) -> Option<&KeyRecord> {
-        self.keys.current(key)
+    /// What the revisions after the compacted one have made history.
+    pub fn history_bytes(&self) -> u64 {
+        self.counts.total_bytes - self.counts.compacted_bytes
+    }
+
+    /// The oldest revision whose successors have made at most `bytes` of history.
+    pub fn revision_leaving(&self, bytes: u64) -> Revision {
+        let mut revisions = self.counts.compacted..self.counts.revision;
+        while !revisions.is_empty() {
+            let middle = revisions.start.midpoint(revisions.end);
+            if self.counts.total_bytes - self.bytes_through(middle) <= bytes {
+                revisions.end = middle;
+            } else {
+                revisions.start = middle + 1;
+            }
+        }
+        revisions.end
+    }
+
+    /// See [`StoreMap::check`].
+    pub fn check(&self) -> Result<()> {
+        self.map.check()
+    }
+
+    /// It may lack its value.
+    pub fn get(&self, key: &[u8]) -> Option<Cow<'_, KeyRecord>> {
+        self.map.current(key)
+    }
+
+    pub fn with_value<'a>(&self, record: &'a KeyRecord) -> Cow<'a, KeyRecord> {
+        self.map.with_value(record)
     }
 
     /// The keys that have this lease, in order.
-    pub fn keys_of(&self, lease: LeaseId) -> impl Iterator<Item = &[u8]> {
-        let from = self.attached.range((lease, Box::default())..);
-        from.take_while(move |(holder, _)| *holder == lease).map(|(_, key)| &**key)
+    pub fn keys_of(&self, lease: LeaseId) -> impl Iterator<Item = Bytes> + '_ {
+        self.map.keys_of(lease)
     }
 
     /// **Errors**: `Compacted`, `FutureRevision`.
-    pub fn begin_scan<'a>(&self, query: &'a Query) -> Result<Scan<'a>> {
+    pub fn begin_scan(&self, query: &Query, bytes_max: usize) -> Result<Scan> {
         let revision = match query.revision {
             0 => self.revision(),
-            future if future > self.revision => return Err(self.future_error(future)),
-            past => self.history().check_retained(past).map(|()| past)?,
+            future if future > self.counts.revision => return Err(self.future_error(future)),
+            past => check_retained(past, self.compacted()).map(|()| past)?,
         };
-        let page = Page { revision: self.revision(), ..Page::default() };
-        Ok(Scan { query, revision, next: None, bytes_left: usize::MAX, page })
+        Ok(Scan {
+            rest: KeyBounds::of(&query.range, query.reverse),
+            revision,
+            limit: query.limit,
+            keys_only: query.keys_only,
+            counts_all: query.count,
+            bytes_left: bytes_max,
+            page: Page { revision: self.revision(), ..Page::default() },
+        })
     }
 
     /// Examines up to `keys_max` further keys. Returns whether the scan is complete.
-    pub fn continue_scan(&self, scan: &mut Scan<'_>, keys_max: usize) -> bool {
-        let Query { range, limit, keys_only, count, .. } = scan.query;
-        let next = scan.next.take();
+    pub fn continue_scan(&self, scan: &mut Scan, keys_max: usize) -> bool {
+        let Scan { revision, limit, keys_only, .. } = *scan;
         let page = &mut scan.page;
-        let mut keys = self.keys_in(range, next.as_deref().unwrap_or(range.start()), scan.revision);
-        for record in keys.by_ref().take(keys_max).filter_map(|(_, all)| all.at(scan.revision)) {
-            page.more = scan.bytes_left == 0 || (*limit != 0 && page.count >= *limit);
+        let mut records =
+            self.map.keys(&scan.rest, Some(revision).filter(|it| *it < self.revision()));
+        for record in records.by_ref().take(keys_max).filter(|record| record.exists_at(revision)) {
+            page.more = scan.bytes_left == 0 || (limit != 0 && page.count >= limit);
             if !page.more {
-                let item = record.to_item(*keys_only);
+                let record =
+                    if keys_only { Cow::Borrowed(&*record) } else { self.with_value(&record) };
+                let item = record.to_item(keys_only);
                 scan.bytes_left = scan.bytes_left.saturating_sub(item.size_bytes());
                 page.items.push(item);
-            } else if !count {
+            } else if !scan.counts_all {
                 return true;
             }
             page.count += 1;
         }
-        scan.next = keys.next().map(|(key, _)| key.into());
-        scan.next.is_none()
+        let Some(next) = records.next().map(|record| copied(record.key())) else { return true };
+        drop(records);
+        scan.rest.resume_at(next);
+        false
+    }
+
+    /// The history, for readers without the lock of the state. `None` if it is on disk.
+    pub fn history_view(&self) -> Option<HistoryView> {
+        let StoreMap::Memory(map) = &self.map else { return None };
+        Some(map.history_view(self.compacted(), self.counts.revision))
+    }
+
+    /// **Errors**: `Compacted`.
+    pub fn read_history(&self, read: &HistoryRead) -> Result<EventPage> {
+        let KeyCounts { compacted, revision, .. } = self.counts;
+        let found =
+            read.find(compacted, revision, |at, visit| self.map.visit_changes(at, visit))?;
+        Ok(found.into_page(|record| self.with_value(record)))
     }
 
     /// Keeps all that can be read now from being swept.
     pub fn pin(&self) -> RevisionPin {
-        let revisions = Arc::new(self.history().compacted()..=self.revision);
-        self.pins.lock().push(Arc::downgrade(&revisions));
+        let revisions = Arc::new(self.compacted()..=self.counts.revision);
+        let mut pins = self.pins.lock();
+        pins.retain(|pin| pin.strong_count() > 0);
+        pins.push(Arc::downgrade(&revisions));
         RevisionPin(revisions)
     }
 
-    /// For a snapshot: each key from `start` on, with its versions.
-    pub(super) fn versions_from(&self, start: &[u8]) -> impl Iterator<Item = (&[u8], &Versions)> {
-        self.keys.keys_from(start, true)
+    /// For a snapshot: all versions, from that of `key` at `revision` on.
+    pub(super) fn versions<'a>(&'a self, key: &'a [u8], revision: Revision) -> Records<'a> {
+        self.map.versions(key, revision)
     }
 
-    /// The keys of `range` from `start` on that may exist at `revision`.
-    fn keys_in<'a>(
-        &'a self,
-        range: &'a KeyRange,
-        start: &[u8],
-        revision: Revision,
-    ) -> impl Iterator<Item = (&'a [u8], &'a Versions)> {
-        let keys = self.keys.keys_from(start, revision < self.revision());
-        keys.take_while(|(key, _)| range.contains(key))
+    fn bytes_through(&self, revision: Revision) -> u64 {
+        let mut bytes = self.counts.total_bytes;
+        self.map.visit_changes(Cursor::after(revision), &mut |next| {
+            bytes = next.bytes_before;
+            false
+        });
+        bytes
     }
 
     fn future_error(&self, revision: Revision) -> Error {
-        let current = self.revision;
+        let current = self.counts.revision;
         let message = format!("revision {revision} is in the future: the store is at {current}");
         Error::rejected(Code::FutureRevision, message)
     }
@@ -168,211 +234,212 @@ impl Keyspace {
 // Writes. Each key changes at most once between two commits.
 impl Keyspace {
     pub(super) fn put(&mut self, key: &[u8], value: &[u8], lease: LeaseId) {
-        let header = self.next_header();
-        let (record, previous) =
-            self.keys.put(key, |old| successor(header, old, key, value, lease));
-        self.note_change(record, previous);
+        let next = self.next_header();
+        let successor = |previous: Option<&KeyRecord>| RecordHeader {
+            create_revision: previous.map_or(next.mod_revision, KeyRecord::create_revision),
+            version: previous.map_or(0, KeyRecord::version) + 1,
+            lease,
+            ..next
+        };
+        let change = self.map.push(key, value, &successor, self.counts.total_bytes);
+        self.note_change(change);
     }
 
     /// Returns how many keys it has deleted.
     pub(super) fn delete_range(&mut self, range: &KeyRange) -> u64 {
-        let live = self.keys_in(range, range.start(), self.revision());
-        let attached_keys: Vec<KeyRecord> =
-            live.filter_map(|(_, all)| all.current()).cloned().collect();
-        attached_keys.into_iter().map(|record| self.delete(record)).count() as u64
+        let bounds = KeyBounds::of(range, false);
+        let key_of = |record: Cow<KeyRecord>| copied(record.key());
+        self.delete_all(|map| map.keys(&bounds, None).take(STEP_KEYS).map(key_of).collect())
     }
 
     pub(super) fn delete_keys_of(&mut self, lease: LeaseId) {
-        let attached_keys: Vec<KeyRecord> =
-            self.keys_of(lease).filter_map(|key| self.get(key)).cloned().collect();
-        for record in attached_keys {
-            self.delete(record);
-        }
+        self.delete_all(|map| map.keys_of(lease).take(STEP_KEYS).collect());
     }
 
-    pub(super) fn commit(&mut self) {
-        self.revision = self.revision();
-        self.uncommitted = 0;
+    /// Whether the uncommitted changes delete at least as much as they put.
+    pub(super) fn frees_space(&self) -> bool {
+        self.uncommitted.put_bytes <= self.uncommitted.deleted_bytes
+    }
+
+    /// Returns the leases that have lost a key.
+    pub(super) fn commit(&mut self) -> Vec<LeaseId> {
+        self.counts.revision = self.revision();
+        std::mem::take(&mut self.uncommitted).detached
     }
 
     pub(super) fn roll_back(&mut self) {
-        for _ in 0..std::mem::take(&mut self.uncommitted) {
-            let newest = self.history.write().pop_newest();
-            let Some(KeyChange { record, previous, .. }) = newest else { break };
-            self.keys.update(record.key(), Versions::pop);
+        for _ in 0..std::mem::take(&mut self.uncommitted).count {
+            let Some(KeyChange { record, previous, bytes_before }) = self.map.pop() else { break };
             self.replace_live(Some(&record), previous.as_ref());
+            self.counts.total_bytes = bytes_before;
+            self.recent.count -= 1;
         }
+        self.recent.records.truncate(self.recent.count);
     }
 
     /// **Errors**: `Compacted`, also for the compacted revision itself; `FutureRevision`.
     pub(super) fn compact(&mut self, revision: Revision) -> Result<()> {
-        let oldest = self.history().compacted();
+        let oldest = self.compacted();
         if revision <= oldest {
             let message = format!(
                 "there is nothing to compact before revision {revision}: the oldest is {oldest}"
             );
             return Err(Error::rejected(Code::Compacted, message));
         }
-        if revision > self.revision {
+        if revision > self.counts.revision {
             return Err(self.future_error(revision));
         }
-        self.history.write().compact(revision);
+        self.set_compacted(revision);
         Ok(())
     }
 
     /// Raises the revision to at least `revision`, and compacts it, so that every watch fails.
     pub(super) fn jump_to(&mut self, revision: Revision) {
-        self.revision = revision.max(self.revision + 2);
-        self.history.write().compact(self.revision);
+        self.counts.revision = revision.max(self.counts.revision + 2);
+        self.set_compacted(self.counts.revision);
     }
 
-    /// Frees what up to `changes_max` compacted changes have superseded.
-    pub fn sweep(&mut self, changes_max: usize) {
-        let compacted = self.history().compacted();
-        let mut pins = Vec::new();
+    pub fn take_recent(&mut self) -> RecentChanges {
+        std::mem::take(&mut self.recent)
+    }
+
+    /// Frees what compacted changes have superseded: see [`Sweep`].
+    pub fn sweep(&mut self, changes: usize, bytes: u64) {
+        let compacted = self.compacted();
+        let mut sweep = Sweep { compacted, pins: Vec::new(), changes, bytes };
         self.pins.lock().retain(|pin| {
             let Some(pin) = pin.upgrade() else { return false };
-            pins.push(pin);
+            sweep.pins.push((*pin).clone());
             true
         });
-        let floor = pins.iter().map(|pin| *pin.start()).fold(compacted, Revision::min);
-        let is_ignored = floor < compacted && is_on(Bug::SweepWhatIsPinned);
-        let floor = if is_ignored { compacted } else { floor };
-        for _ in 0..changes_max {
-            if self.unswept.front().is_some_and(|change| change.revision < floor) {
-                let Some(change) = self.unswept.pop_front() else { break };
-                self.free_before(&change.key, change.revision, change.is_tombstone);
-                continue;
-            }
-            let Some(change) = self.history.write().pop_compacted() else { break };
-            let Some(previous) = change.previous.map(|it| it.mod_revision()) else { continue };
-            let record = change.record;
-            let key = record.key();
-            let revision = record.mod_revision();
-            if revision < floor {
-                self.free_before(key, revision, record.is_tombstone());
-                continue;
-            }
-            let is_pinned =
-                pins.iter().any(|pin| previous <= *pin.end() && revision >= *pin.start());
-            if is_pinned || !self.free_previous(key, previous, revision) {
-                let is_tombstone = record.is_tombstone();
-                self.unswept.push_back(Unswept { key: key.into(), revision, is_tombstone });
-            }
+        if sweep.floor() < compacted && is_on(Bug::SweepWhatIsPinned) {
+            sweep.pins.clear();
         }
+        self.map.sweep(&sweep);
     }
 
-    /// Frees all versions before a change, and the change itself if it is a deletion.
-    fn free_before(&mut self, key: &[u8], revision: Revision, is_tombstone: bool) {
-        let through = revision - u64::from(!is_tombstone);
-        self.keys.update(key, |versions| versions.remove_through(through));
+    fn set_compacted(&mut self, revision: Revision) {
+        self.counts.compacted = revision;
+        self.counts.compacted_bytes = self.bytes_through(revision);
     }
 
-    /// Frees only the version that a change has superseded. Returns false if the change is a
-    /// deletion that must stay, because it hides an older version that is pinned.
-    fn free_previous(&mut self, key: &[u8], previous: Revision, revision: Revision) -> bool {
-        let mut must_stay = false;
-        self.keys.update(key, |versions| {
-            versions.remove_at(previous);
-            let is_deletion = versions.at(revision).is_none();
-            must_stay = is_deletion && versions.at(revision - 1).is_some();
-            !is_deletion || must_stay || versions.remove_at(revision)
-        });
-        !must_stay
-    }
-
-    /// Rebuilds a keyspace from the records of a snapshot. `None` if they are not in the order of
-    /// their keys and revisions.
-    pub(super) fn restore(
-        revision: Revision,
-        compacted: Revision,
-        records: Vec<KeyRecord>,
-    ) -> Option<Keyspace> {
-        let is_ordered = records.is_sorted_by(|one, next| {
-            (one.key(), one.mod_revision()) < (next.key(), next.mod_revision())
-        });
-        if !is_ordered {
-            return None;
-        }
-        let mut keyspace = Keyspace { revision, ..Keyspace::default() };
-        let mut keys = Vec::<(Key, Versions)>::new();
-        let mut changes = Vec::new();
-        for record in records {
-            let mut previous = None;
-            match keys.last_mut().filter(|(key, _)| **key == *record.key()) {
-                Some((_, versions)) => {
-                    previous = versions.current().cloned();
-                    versions.push(record.clone());
-                }
-                None => keys.push((record.key().into(), Versions::One(record.clone()))),
+    /// `first_keys` returns the first of those that are left.
+    fn delete_all(&mut self, first_keys: impl Fn(&StoreMap) -> Vec<Bytes>) -> u64 {
+        let mut count = 0;
+        loop {
+            let keys = first_keys(&self.map);
+            for key in &keys {
+                let tombstone = self.next_header();
+                let change = self.map.push(key, &[], &|_| tombstone, self.counts.total_bytes);
+                self.note_change(change);
             }
-            keyspace.replace_live(previous.as_ref(), Some(&record));
-            if record.mod_revision() >= compacted {
-                changes.push((record, previous));
+            count += keys.len() as u64;
+            if keys.len() < STEP_KEYS {
+                return count;
             }
         }
-        keyspace.keys = keys.into_iter().collect();
-        changes.sort_by_cached_key(|(record, _)| (record.mod_revision(), record.position()));
-        let mut history = ChangeHistory::default();
-        for (record, previous) in changes {
-            history.push(record, previous);
-        }
-        history.compact(compacted);
-        keyspace.history = Arc::new(RwLock::new(history));
-        Some(keyspace)
-    }
-
-    fn delete(&mut self, previous: KeyRecord) {
-        let tombstone = KeyRecord::new(self.next_header(), previous.key(), &[]);
-        self.keys.update(previous.key(), |versions| {
-            versions.push(tombstone.clone());
-            true
-        });
-        self.note_change(tombstone, Some(previous));
     }
 
     fn next_header(&self) -> RecordHeader {
         RecordHeader {
-            mod_revision: self.revision + 1,
-            position: self.uncommitted,
+            mod_revision: self.counts.revision + 1,
+            position: self.uncommitted.count,
             ..RecordHeader::default()
         }
     }
 
-    fn note_change(&mut self, record: KeyRecord, previous: Option<KeyRecord>) {
-        debug_assert!(previous.as_ref().is_none_or(|old| old.mod_revision() <= self.revision));
-        self.replace_live(previous.as_ref(), Some(&record));
-        self.history.write().push(record, previous);
-        self.uncommitted += 1;
+    fn note_change(&mut self, change: KeyChange) {
+        self.counts.total_bytes += change.history_bytes();
+        let KeyChange { record, previous, .. } = change;
+        let previous = previous.as_ref();
+        debug_assert!(previous.is_none_or(|old| old.mod_revision() <= self.counts.revision));
+        self.replace_live(previous, Some(&record));
+        let uncommitted = &mut self.uncommitted;
+        uncommitted.count += 1;
+        uncommitted.detached.extend(previous.map(KeyRecord::lease).filter(|lease| *lease != 0));
+        match previous {
+            Some(old) if record.is_tombstone() => uncommitted.deleted_bytes += old.cost_bytes(),
+            _ => uncommitted.put_bytes += record.cost_bytes(),
+        }
+        self.recent.count += 1;
+        self.recent.bytes += record.cost_bytes();
+        if self.recent.count <= RECENT_MAX {
+            self.recent.records.push(record);
+        }
     }
 
     /// Accounts for the replacement of a key's current record.
     fn replace_live(&mut self, old: Option<&KeyRecord>, new: Option<&KeyRecord>) {
         if let Some(old) = old.filter(|old| !old.is_tombstone()) {
-            self.live_keys -= 1;
-            self.live_bytes -= old.cost_bytes();
+            self.counts.live_keys -= 1;
+            self.counts.live_bytes -= old.cost_bytes();
             if old.lease() != 0 {
-                self.attached.remove(&(old.lease(), old.key().into()));
+                self.map.set_attached(old.lease(), old.key(), false);
             }
         }
         if let Some(new) = new.filter(|new| !new.is_tombstone()) {
-            self.live_keys += 1;
-            self.live_bytes += new.cost_bytes();
+            self.counts.live_keys += 1;
+            self.counts.live_bytes += new.cost_bytes();
             if new.lease() != 0 {
-                self.attached.insert((new.lease(), new.key().into()));
+                self.map.set_attached(new.lease(), new.key(), true);
             }
         }
     }
 }
 
-fn successor(
-    header: RecordHeader,
-    previous: Option<&KeyRecord>,
-    key: &[u8],
-    value: &[u8],
-    lease: LeaseId,
-) -> KeyRecord {
-    let create_revision = previous.map_or(header.mod_revision, KeyRecord::create_revision);
-    let version = previous.map_or(0, KeyRecord::version) + 1;
-    KeyRecord::new(RecordHeader { create_revision, version, lease, ..header }, key, value)
+// Snapshots and files.
+impl Keyspace {
+    pub(super) fn new(map: StoreMap, counts: KeyCounts) -> Keyspace {
+        Keyspace {
+            map,
+            counts,
+            uncommitted: Uncommitted::default(),
+            recent: RecentChanges::default(),
+            pins: Mutex::default(),
+        }
+    }
+
+    /// Derives all else from a map that has only the versions of a snapshot.
+    pub(super) fn restore(map: StoreMap, revision: Revision, compacted: Revision) -> Keyspace {
+        let mut keyspace = Keyspace::new(map, KeyCounts { revision, ..KeyCounts::default() });
+        let mut last: Option<KeyRecord> = None;
+        loop {
+            let (key, next) =
+                last.as_ref().map_or((&[][..], 0), |it| (it.key(), it.mod_revision() + 1));
+            let records = keyspace.map.versions(key, next).take(STEP_KEYS);
+            let records = Vec::from_iter(records.map(Cow::into_owned));
+            if records.is_empty() {
+                break;
+            }
+            for record in records {
+                let previous = last.replace(record.clone());
+                let previous = previous.filter(|it| it.key() == record.key() && !it.is_tombstone());
+                keyspace.replace_live(previous.as_ref(), Some(&record));
+                if record.mod_revision() >= compacted {
+                    keyspace.map.load_change(KeyChange { record, previous, bytes_before: 0 });
+                }
+            }
+        }
+        keyspace.counts.total_bytes = keyspace.map.sum_changes();
+        keyspace.set_compacted(compacted);
+        keyspace
+    }
+
+    pub(super) fn counts(&self) -> KeyCounts {
+        self.counts
+    }
+
+    /// `None` in memory.
+    pub(super) fn tables(&mut self) -> Option<&mut Tables> {
+        let StoreMap::Disk(tables) = &mut self.map else { return None };
+        Some(tables)
+    }
+}
+
+impl RecentChanges {
+    /// The place and the key of each change. `None` if there were too many to keep.
+    pub fn keys(&self) -> Option<impl Iterator<Item = (Cursor, &[u8])>> {
+        let keys = self.records.iter().map(|record| (record.cursor(), record.key()));
+        (self.records.len() == self.count).then_some(keys)
+    }
 }

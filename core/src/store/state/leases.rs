@@ -26,7 +26,16 @@ pub(in crate::store) struct Grant {
     pub ttl_ms: u64,
     /// The index of the last renewal, or else of the grant.
     pub renewed_at: Index,
-    pub is_lock: bool,
+    pub purpose: LeasePurpose,
+}
+
+/// The position of a variant is its number in a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::store) enum LeasePurpose {
+    Any,
+    Lock,
+    /// A put with a TTL has created it. It also ends when it has no key any more.
+    Put,
 }
 
 impl Leases {
@@ -61,6 +70,14 @@ impl Leases {
 
     pub(super) fn skip_ids_through(&mut self, id: LeaseId) {
         self.last_id = self.last_id.max(id);
+    }
+
+    /// Undoes the grants after the one with this id.
+    pub(super) fn roll_back(&mut self, last_id: LeaseId) {
+        while self.last_id > last_id {
+            self.table.remove(&self.last_id);
+            self.last_id -= 1;
+        }
     }
 
     pub(super) fn grant(&mut self, grant: Grant) -> LeaseId {

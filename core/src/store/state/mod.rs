@@ -2,31 +2,42 @@
 //! nothing here reads a clock, or an option of one member.
 
 mod clock;
+mod disk;
 mod history;
 mod idempotency;
-mod index;
-mod key;
 mod keyspace;
 mod leases;
+mod map;
+mod memory;
 mod record;
 mod snapshot;
 mod transaction;
-mod versions;
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+#[path = "tests.rs"]
+#[allow(clippy::duplicate_mod)]
+mod tests_on_disk;
 
 pub(super) use self::clock::ReplicatedClock;
-pub(super) use self::history::HistoryView;
+pub(crate) use self::disk::StoreFile;
+pub(super) use self::disk::UnsyncedCommit;
+pub(super) use self::history::HistoryRead;
+pub(super) use self::keyspace::Scan;
 pub(super) use self::leases::{lease_ended, Grant};
-pub(super) use self::snapshot::{restore, StateSnapshot};
+pub(super) use self::memory::HistoryView;
+pub(super) use self::snapshot::StateSnapshot;
+pub(super) use self::transaction::TxnRead;
 
 use self::idempotency::{digest, IdempotencyTable, TxnReceipt};
 use self::keyspace::Keyspace;
-use self::leases::{Leases, LEASE_BYTES};
+use self::leases::{LeasePurpose, Leases, LEASE_BYTES};
+use self::map::StoreMap;
 use super::command::encode;
 use super::{invalid, quoted, Command, LeaseId, Limits, Response, Revision, StoreStatus, Txn};
 use crate::deliberate::{is_on, Bug};
+use crate::machine::AppliedEntry;
 use crate::{Bytes, Code, Error, Index, ProblemKind, Result};
 
 /// A clock that is absurdly wrong must not exhaust the revisions, which some languages hold in
@@ -61,7 +72,8 @@ struct RefusedBytes {
 #[derive(Clone)]
 pub(super) struct StateSummary {
     pub status: StoreStatus,
-    pub history: HistoryView,
+    /// `None` on disk.
+    pub history: Option<HistoryView>,
     pub clock: ReplicatedClock,
     pub formation: [u8; 16],
     /// That of the oldest idempotency key.
@@ -92,30 +104,48 @@ impl StateSummary {
 }
 
 impl StoreState {
+    /// Reads a snapshot into memory.
+    pub fn restore(reader: impl std::io::Read) -> Result<StoreState> {
+        snapshot::restore(reader, StoreMap::Memory(Default::default()))
+    }
+
     /// Applies one entry, whatever its bytes. A command that is refused changes nothing.
-    pub fn apply(&mut self, index: Index, data: &[u8]) -> Bytes {
-        self.applied_index = index;
-        match Command::decode(data).and_then(|command| self.execute(command)) {
+    pub fn apply(&mut self, entry: &AppliedEntry) -> Bytes {
+        self.applied_index = entry.index;
+        let last_lease = self.leases.last_id();
+        let command =
+            Command::decode(&entry.data).and_then(|it| it.in_version(entry.machine_version));
+        match command.and_then(|command| self.execute(command)) {
             Ok(result) => {
-                self.keyspace.commit();
+                self.commit();
                 result
             }
             Err(error) => {
                 if is_on(Bug::KeepHalfATransaction) {
-                    self.keyspace.commit();
+                    self.commit();
                 }
                 self.keyspace.roll_back();
+                self.leases.roll_back(last_lease);
                 Response::encode(Err(error))
             }
         }
     }
 
-    /// What `apply` would return for a transaction that only reads.
-    pub fn read(&self, data: &[u8]) -> Bytes {
-        Response::encode(Command::decode(data).and_then(|command| match command {
-            Command::Txn { txn, .. } => transaction::read(&txn, &self.keyspace).map(Response::Txn),
-            _ => Err(invalid("the command is no transaction")),
-        }))
+    /// The leases that were granted, renewed or ended since the last call. `None` for one that has
+    /// ended.
+    pub fn take_lease_changes(&mut self) -> Vec<(LeaseId, Option<Grant>)> {
+        let changed = self.leases.take_changed();
+        self.store_leases(&changed);
+        changed
+    }
+
+    /// Begins the transaction in `data`, which only reads.
+    pub fn begin_read(&self, data: &[u8]) -> Result<TxnRead> {
+        let Command::Txn { txn, .. } = Command::decode(data)? else {
+            return Err(invalid("the command is no transaction"));
+        };
+        txn.check_counts(self.limits.operations_max)?;
+        TxnRead::begin(&txn, &self.keyspace)
     }
 
     pub fn formation(&self) -> [u8; 16] {
@@ -128,8 +158,7 @@ impl StoreState {
         let live_bytes = status.used_bytes - status.history_bytes;
         let budget_bytes = self.limits.quota_bytes.saturating_sub(live_bytes) / 2;
         let is_over = status.history_bytes > budget_bytes;
-        let halved = || self.keyspace.history().revision_leaving(budget_bytes / 2);
-        let for_quota = is_over.then(halved).flatten();
+        let for_quota = is_over.then(|| self.keyspace.revision_leaving(budget_bytes / 2));
         let formation = self.formation;
         let oldest_key_index = self.idempotency.oldest_index();
         let clock = self.clock.clone();
@@ -150,8 +179,8 @@ impl StoreState {
 
     /// All but the watchers, which are not part of the state.
     pub fn status(&self) -> StoreStatus {
-        let compacted_revision = self.keyspace.history().compacted();
-        let history_bytes = self.keyspace.history().bytes();
+        let compacted_revision = self.keyspace.compacted();
+        let history_bytes = self.keyspace.history_bytes();
         StoreStatus {
             revision: self.keyspace.revision(),
             compacted_revision,
@@ -208,29 +237,24 @@ impl StoreState {
     }
 
     fn transact(&mut self, txn: &Txn) -> Result<Bytes> {
-        let before = self.keyspace.revision();
+        txn.check_counts(self.limits.operations_max)?;
         let used_bytes = self.used_bytes();
-        let result = transaction::execute(txn, &mut self.keyspace, &self.leases)?;
-        if self.used_bytes() > self.limits.quota_bytes && !self.frees_space(before) {
+        let result =
+            transaction::execute(txn, self.applied_index, &mut self.keyspace, &mut self.leases)?;
+        // A full store accepts what frees space, so a consumer can delete an item and count it.
+        if self.used_bytes() > self.limits.quota_bytes && !self.keyspace.frees_space() {
             return Err(self.refuse_for_quota(used_bytes, self.used_bytes()));
         }
         Ok(Response::encode(Ok(Response::Txn(result))))
     }
 
-    /// Whether the changes after `revision` delete at least as much as they put. A full store
-    /// accepts those, so that a consumer can still delete an item and count it.
-    fn frees_space(&self, revision: Revision) -> bool {
-        let mut put_bytes = 0;
-        let mut deleted_bytes = 0;
-        for change in self.keyspace.history().after(revision) {
-            match &change.previous {
-                Some(deleted) if change.record.is_tombstone() => {
-                    deleted_bytes += deleted.cost_bytes()
-                }
-                _ => put_bytes += change.record.cost_bytes(),
+    fn commit(&mut self) {
+        for id in self.keyspace.commit() {
+            let is_of_put = self.leases.get(id).is_some_and(|it| it.purpose == LeasePurpose::Put);
+            if is_of_put && self.keyspace.keys_of(id).next().is_none() {
+                self.leases.remove(id);
             }
         }
-        put_bytes <= deleted_bytes
     }
 
     fn transact_once(&mut self, txn: &Txn, key: &[u8], proposed_at: Index) -> Result<Bytes> {
@@ -299,14 +323,15 @@ impl StoreState {
         if used_bytes + LEASE_BYTES > self.limits.quota_bytes {
             return Err(self.refuse_for_quota(used_bytes, used_bytes + LEASE_BYTES));
         }
-        Ok(self.leases.grant(Grant { ttl_ms, renewed_at: self.applied_index, is_lock }))
+        let purpose = if is_lock { LeasePurpose::Lock } else { LeasePurpose::Any };
+        Ok(self.leases.grant(Grant { ttl_ms, renewed_at: self.applied_index, purpose }))
     }
 
     /// The deletions get a revision of their own. `None` if the lease has already ended.
     fn end_lease(&mut self, id: LeaseId) -> Option<()> {
         self.leases.remove(id)?;
         self.keyspace.delete_keys_of(id);
-        self.keyspace.commit();
+        self.commit();
         Some(())
     }
 
@@ -323,16 +348,16 @@ impl StoreState {
         }
         let mut ttl_ms = self.limits.lock_ttl_ms_max;
         for (id, grant) in self.leases.iter().collect::<Vec<_>>() {
-            ttl_ms = ttl_ms.max(if grant.is_lock { grant.ttl_ms } else { 0 });
+            ttl_ms = ttl_ms.max(if grant.purpose == LeasePurpose::Lock { grant.ttl_ms } else { 0 });
             self.end_lease(id);
         }
         self.keyspace.jump_to(if is_on(Bug::KeepTheRevisionOfABackup) { 0 } else { unix_time_us });
-        let barrier = Grant { ttl_ms, renewed_at: self.applied_index, is_lock: true };
+        let barrier = Grant { ttl_ms, renewed_at: self.applied_index, purpose: LeasePurpose::Lock };
         self.lock_barrier = self.leases.grant(barrier);
     }
 
     fn used_bytes(&self) -> u64 {
-        let keys = self.keyspace.live_bytes() + self.keyspace.history().bytes();
+        let keys = self.keyspace.live_bytes() + self.keyspace.history_bytes();
         keys + self.leases.count() * LEASE_BYTES
     }
 
@@ -345,7 +370,7 @@ impl StoreState {
         let message = format!(
             "the store would take {needed} bytes, {} of them for history, and its quota is \
              {quota}: delete keys, compact, or raise `quota_bytes`",
-            self.keyspace.history().bytes()
+            self.keyspace.history_bytes()
         );
         Error::rejected(Code::QuotaExceeded, message)
     }

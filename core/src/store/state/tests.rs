@@ -1,30 +1,86 @@
-//! The replicated state alone: what no timing of a cluster can change.
+//! The replicated state alone: what no timing of a cluster can change. This file is compiled twice,
+//! so that each test runs in memory and on disk.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use super::*;
+use crate::disk::MemoryDisk;
 use crate::os::lock::RwLock;
-use crate::store::{Compare, Cursor, EventKind, EventPage, Item, KeyRange, Operation, Page, Query};
+use crate::store::command::MACHINE_VERSION;
+use crate::store::{Compare, Cursor, EventKind, EventPage, Item, KeyRange, LimitChanges};
+use crate::store::{Operation, Page, Query};
+use crate::types::ids::Uuid;
 use crate::Outcome;
 
+fn is_on_disk() -> bool {
+    module_path!().ends_with("on_disk")
+}
+
+pub(super) fn file_on(disk: &MemoryDisk) -> StoreFile {
+    StoreFile::new(Arc::new(disk.clone()), (1, Uuid([1; 16])), 1, 1 << 20)
+}
+
 /// A state, and the index of its last entry.
-#[derive(Default)]
-struct Log {
-    state: RwLock<StoreState>,
-    index: Index,
+pub(super) struct Log {
+    pub state: RwLock<StoreState>,
+    pub index: Index,
+}
+
+impl Default for Log {
+    fn default() -> Log {
+        if is_on_disk() {
+            return Log::open(&MemoryDisk::new()).unwrap();
+        }
+        Log::in_memory()
+    }
+}
+
+fn restore(snapshot: &[u8]) -> Result<StoreState> {
+    if is_on_disk() {
+        return file_on(&MemoryDisk::new()).restore(snapshot, 0, || ());
+    }
+    StoreState::restore(snapshot)
 }
 
 impl Log {
-    fn apply_data(&mut self, data: &[u8]) -> Bytes {
-        self.index += 1;
-        self.state.write().apply(self.index, data)
+    pub fn in_memory() -> Log {
+        Log { state: RwLock::new(StoreState::default()), index: 0 }
     }
 
-    fn apply(&mut self, command: Command) -> Result<Response> {
+    pub fn open(disk: &MemoryDisk) -> Result<Log> {
+        file_on(disk).open().map(|(state, index)| Log { state: RwLock::new(state), index })
+    }
+
+    pub fn apply_data(&mut self, data: &[u8]) -> Bytes {
+        self.apply_in(MACHINE_VERSION, data)
+    }
+
+    fn apply_in(&mut self, machine_version: u64, data: &[u8]) -> Bytes {
+        self.index += 1;
+        let entry = AppliedEntry::new(self.index, Bytes::copy_from_slice(data));
+        let mut state = self.state.write();
+        let result = state.apply(&AppliedEntry { machine_version, ..entry });
+        state.take_lease_changes();
+        result
+    }
+
+    pub fn sweep(&self) {
+        self.state.write().keyspace.sweep(usize::MAX, 0);
+    }
+
+    fn versions(&self) -> Vec<Bytes> {
+        let state = self.state.read();
+        let versions = state.keyspace.versions(b"", 0);
+        versions.map(|record| Bytes::copy_from_slice(record.key())).collect()
+    }
+
+    pub fn apply(&mut self, command: Command) -> Result<Response> {
         Response::decode(&self.apply_data(&command.encode()?))
     }
 
-    fn txn(&mut self, txn: impl Into<Txn>) -> Result<Response> {
+    pub fn txn(&mut self, txn: impl Into<Txn>) -> Result<Response> {
         self.apply(Command::Txn { txn: txn.into(), applied_index: self.index })
     }
 
@@ -40,16 +96,21 @@ impl Log {
         self.apply(Command::Form { formation, has_predecessor, unix_time_us }).unwrap();
     }
 
-    fn status(&self) -> StoreStatus {
+    pub fn status(&self) -> StoreStatus {
         self.state.read().status()
     }
 
-    fn items_at(&self, revision: Revision) -> Vec<Item> {
+    pub fn items_at(&self, revision: Revision) -> Vec<Item> {
         let state = self.state.read();
-        let query = Query::new(KeyRange::all()).with_revision(revision);
-        let mut scan = state.keyspace.begin_scan(&query).unwrap();
-        while !state.keyspace.continue_scan(&mut scan, 3) {}
-        scan.page.items
+        let [mut reversed, items] = [true, false].map(|reverse| {
+            let query = Query::new(KeyRange::all()).with_revision(revision).with_reverse(reverse);
+            let mut scan = state.keyspace.begin_scan(&query, usize::MAX).unwrap();
+            while !state.keyspace.continue_scan(&mut scan, 3) {}
+            scan.page.items
+        });
+        reversed.reverse();
+        assert_eq!(reversed, items);
+        items
     }
 
     fn changes(&self, after: Revision) -> Result<EventPage> {
@@ -57,7 +118,8 @@ impl Log {
     }
 
     fn part(&self, range: &KeyRange, from: Cursor, examined_max: usize) -> Result<EventPage> {
-        self.state.read().keyspace.history_view().read(range, from, examined_max)
+        let read = HistoryRead { range: range.clone(), from, examined_max };
+        self.state.read().keyspace.read_history(&read)
     }
 
     fn prepare(&self) -> StateSnapshot {
@@ -70,37 +132,42 @@ impl Log {
         bytes
     }
 
-    fn bytes(&self) -> Vec<u8> {
+    pub fn bytes(&self) -> Vec<u8> {
         self.save(self.prepare())
     }
 
     fn restored(&self) -> Log {
-        Log { state: RwLock::new(restore(&self.bytes()[..]).unwrap()), index: self.index }
+        Log { state: RwLock::new(restore(&self.bytes()).unwrap()), index: self.index }
     }
 }
 
-struct Random(u64);
+pub(super) struct Random(pub u64);
 
 impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
+    pub fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (self.0 >> 33) % bound
     }
 
     fn operation(&mut self, leases: u64) -> Operation {
         let key = format!("{}{}", self.below(3), self.below(4));
-        match self.below(10) {
+        match self.below(12) {
             0 => Operation::Delete(KeyRange::prefix(&key[..1])),
             1 | 2 => Operation::delete(key),
             3 => Operation::increment(key, 1),
             4 => Operation::get(key),
             5 => Operation::put_with_lease(key, "7", self.below(leases + 1)),
-            _ => Operation::put(key, "x".repeat(self.below(400) as usize)),
+            6 => Operation::put_with_ttl(key, "", Duration::from_secs(1)),
+            7 => {
+                let query = Query::new(KeyRange::prefix(&key[..1])).with_limit(2);
+                Operation::Get(query.with_reverse(true))
+            }
+            _ => Operation::put(key, "x".repeat(self.below(700) as usize)),
         }
     }
 
     /// It may be invalid.
-    fn command(&mut self, log: &Log) -> Command {
+    pub fn command(&mut self, log: &Log) -> Command {
         let status = log.status();
         let leases = log.state.read().leases.last_id();
         match self.below(24) {
@@ -125,12 +192,13 @@ impl Random {
     }
 }
 
-/// One member never sweeps, one always does, and one is restored from its snapshot all the time.
+/// One member is in memory and never sweeps, one always does, and one is restored from its snapshot
+/// all the time.
 #[test]
 fn members_answer_alike_however_they_have_swept_and_restored() {
-    for seed in 1..=6 {
+    for seed in 1..=if is_on_disk() { 2 } else { 6 } {
         let mut random = Random(seed);
-        let mut logs = [(); 3].map(|()| Log::default());
+        let mut logs = [Log::in_memory(), Log::default(), Log::default()];
         let limits = Limits { quota_bytes: 9000, idempotency_bytes_max: 1024, ..Limits::default() };
         for log in logs.iter_mut() {
             let _ = log.apply(Command::SetLimits(limits.into()));
@@ -148,8 +216,10 @@ fn members_answer_alike_however_they_have_swept_and_restored() {
                 assert_eq!(logs[0].status(), before, "{at}");
                 refusals.push(refusal.code);
             }
-            logs[1].state.write().keyspace.sweep(usize::MAX);
-            logs[2] = logs[2].restored();
+            logs[1].sweep();
+            if !is_on_disk() || step % 16 == 0 {
+                logs[2] = logs[2].restored();
+            }
 
             let status = logs[0].status();
             let oldest = status.compacted_revision.max(1);
@@ -192,7 +262,9 @@ fn no_bytes_make_apply_fail_and_no_part_of_a_snapshot_is_accepted() {
     }
     log.apply(Command::Compact(log.status().revision)).ok();
     let bytes = log.bytes();
-    assert!((0..bytes.len()).step_by(7).all(|length| restore(&bytes[..length]).is_err()));
+    assert!((0..bytes.len())
+        .step_by(if is_on_disk() { 997 } else { 7 })
+        .all(|length| restore(&bytes[..length]).is_err()));
 }
 
 #[test]
@@ -204,14 +276,12 @@ fn a_sweep_frees_what_was_compacted() {
     log.txn(Operation::Delete(KeyRange::all())).unwrap();
     log.txn(Operation::put("last", "v")).unwrap();
     log.apply(Command::Compact(log.status().revision)).unwrap();
-    let mut state = log.state.write();
-    state.keyspace.sweep(usize::MAX);
-    assert_eq!(state.keyspace.versions_from(b"").count(), 1);
-    assert_eq!(state.keyspace.history().after(0).count(), 1);
+    log.sweep();
+    assert_eq!(log.versions(), ["last"]);
 }
 
 #[test]
-fn a_slow_snapshot_keeps_only_the_versions_that_it_writes() {
+fn a_slow_snapshot_keeps_the_versions_that_it_writes_and_no_others() {
     let mut log = Log::default();
     log.txn(Operation::put("k", "saved")).unwrap();
     let snapshot = log.prepare();
@@ -224,10 +294,8 @@ fn a_slow_snapshot_keeps_only_the_versions_that_it_writes() {
     let versions = |log: &mut Log| {
         log.txn(Operation::put("last", "")).unwrap();
         log.apply(Command::Compact(log.status().revision)).unwrap();
-        let mut state = log.state.write();
-        state.keyspace.sweep(usize::MAX);
-        let all = state.keyspace.versions_from(b"").filter(|(key, _)| *key != b"last");
-        all.map(|(_, versions)| versions.needed(0, Revision::MAX).count()).sum::<usize>()
+        log.sweep();
+        log.versions().iter().filter(|key| **key != "last").count()
     };
     assert_eq!((versions(&mut log), log.items_at(0).len()), (2, 1));
     assert_eq!(log.save(snapshot), expected);
@@ -253,7 +321,7 @@ fn a_read_examines_what_it_returns_and_neither_the_rest_nor_deleted_keys() {
     for log in [log.restored(), log] {
         let keyspace = &log.state.read().keyspace;
         for (query, examined, count) in &cases {
-            let mut scan = keyspace.begin_scan(query).unwrap();
+            let mut scan = keyspace.begin_scan(query, usize::MAX).unwrap();
             assert!(keyspace.continue_scan(&mut scan, *examined), "{query:?}");
             let Page { items, more, .. } = &scan.page;
             assert_eq!((items.len(), *more, scan.page.count), (10, true, *count), "{query:?}");
@@ -285,10 +353,38 @@ fn the_transaction_of_a_reader_cannot_pass_over_absent_keys_without_end() {
     let read = |count| {
         let get = Operation::Get(Query::new(KeyRange::all()).with_revision(1));
         let command = Command::Txn { txn: Txn::new().then(vec![get; count]), applied_index: 0 };
-        Response::decode(&log.state.read().read(&command.encode().unwrap()))
+        let state = log.state.read();
+        let mut read = state.begin_read(&command.encode().unwrap())?;
+        while !read.is_complete() {
+            read.step(&state.keyspace)?;
+        }
+        Ok::<_, Error>(read.result)
     };
     read(2).unwrap();
     assert_eq!(read(128).unwrap_err().code, Code::TooLarge);
+}
+
+#[test]
+fn the_transaction_of_a_reader_sees_one_revision_while_writes_go_on_between_its_steps() {
+    let mut log = Log::default();
+    for high in 0..30 {
+        log.txn(Txn::new().then((0..100).map(|low| Operation::put([high, low], "old")))).unwrap();
+    }
+    let count = Query::new(KeyRange::all()).with_limit(1).with_count(true);
+    let txn = Txn::new().then([Operation::Get(count), Operation::get([29, 99])]);
+    let expected = log.txn(txn.clone()).unwrap();
+    let command = Command::Txn { txn, applied_index: 0 }.encode().unwrap();
+    let mut read = log.state.read().begin_read(&command).unwrap();
+    let mut steps = 0;
+    while !read.is_complete() {
+        log.txn(Operation::Delete(KeyRange::prefix([29 - steps]))).unwrap();
+        log.apply(Command::Compact(log.status().revision)).unwrap();
+        log.sweep();
+        read.step(&log.state.read().keyspace).unwrap();
+        steps += 1;
+    }
+    assert!(steps > 3);
+    assert_eq!(Response::Txn(read.result), expected);
 }
 
 #[test]
@@ -297,7 +393,7 @@ fn a_deletion_at_the_compacted_revision_is_still_an_event_also_after_a_restore()
     log.txn(Operation::put("k", "v")).unwrap();
     log.txn(Operation::delete("k")).unwrap();
     log.apply(Command::Compact(3)).unwrap();
-    log.state.write().keyspace.sweep(usize::MAX);
+    log.sweep();
     for log in [log.restored(), log] {
         let [event] = &log.changes(2).unwrap().events[..] else { panic!("there is one event") };
         assert_eq!(event.kind, EventKind::Delete);
@@ -398,4 +494,58 @@ fn a_full_store_accepts_a_transaction_that_deletes_more_than_it_puts() {
     };
     assert_eq!(log.txn(replace("note", 1)).unwrap_err().code, Code::QuotaExceeded);
     log.txn(replace("mail", 1)).unwrap();
+}
+
+#[test]
+fn the_lease_of_a_put_with_a_ttl_ends_with_its_key_and_deletes_it() {
+    let mut log = Log::default();
+    let put = |key| Operation::put_with_ttl(key, "v", Duration::from_secs(1));
+    for _ in 0..3 {
+        log.txn(Txn::new().then([put("a"), put("b"), put("c")])).unwrap();
+    }
+    log.txn(Txn::new().then([put("d"), Operation::increment("a", 1)])).unwrap_err();
+    assert_eq!(log.status().leases, 3);
+    log.txn(Txn::new().then([Operation::delete("a"), Operation::put("b", "")])).unwrap();
+    let mut log = log.restored();
+    assert_eq!(log.status().leases, 1);
+    let lease = log.items_at(0)[1].lease;
+    log.apply(Command::Expire(vec![(lease, 3)])).unwrap();
+    assert_eq!((log.status().leases, log.items_at(0).len()), (0, 1));
+}
+
+#[test]
+fn the_limit_on_operations_can_be_raised_and_survives_a_snapshot() {
+    let mut log = Log::default();
+    let puts =
+        |count: u16| Txn::new().then((0..count).map(|it| Operation::put(it.to_be_bytes(), "")));
+    assert!(log.txn(puts(129)).unwrap_err().message.contains("raise `operations_max`"));
+    let raised = LimitChanges { operations_max: Some(5000), ..LimitChanges::default() };
+    log.apply(Command::SetLimits(raised)).unwrap();
+    let mut log = log.restored();
+    assert_eq!(log.txn(puts(5001)).unwrap_err().code, Code::TooLarge);
+    let twice = puts(4000).then([Operation::Delete(KeyRange::prefix([7]))]);
+    assert_eq!(log.txn(twice).unwrap_err().code, Code::InvalidArgument);
+    log.txn(puts(5000)).unwrap();
+    // A refusal undoes more changes than one step of a deletion makes.
+    let refused =
+        [Operation::Delete(KeyRange::between([0], [99])), Operation::put_with_lease([99], "", 7)];
+    let before = log.items_at(0);
+    assert_eq!(log.txn(Txn::new().then(refused)).unwrap_err().code, Code::LeaseLost);
+    assert_eq!((before.len(), log.items_at(0)), (5000, before));
+}
+
+#[test]
+fn what_an_older_member_cannot_read_has_no_effect_under_its_version() {
+    let mut log = Log::default();
+    let txn = |operation: Operation| Command::Txn { txn: operation.into(), applied_index: 0 };
+    for command in [
+        txn(Operation::put_with_ttl("k", "v", Duration::from_secs(1))),
+        txn(Operation::Get(Query::new(KeyRange::all()).with_reverse(true))),
+        Command::SetLimits(LimitChanges { operations_max: Some(200), ..LimitChanges::default() }),
+    ] {
+        let result = log.apply_in(0, &command.encode().unwrap());
+        assert_eq!(Response::decode(&result).unwrap_err().code, Code::Unsupported);
+    }
+    let local = txn(Operation::Get(Query::new(KeyRange::key("k")).with_local(true)));
+    assert_eq!(local.encode().unwrap(), b"\xf7\x02\0\0\x01\0\0\x01k\0\0\0\0\x01\0\0\0"[..]);
 }

@@ -115,6 +115,9 @@ fn a_full_store_refuses_puts_and_accepts_them_again_after_deletes() {
     assert_eq!(refused, Some((10, Code::QuotaExceeded)));
     eventually("the problem", || (problems(&store) == [ProblemKind::StoreFull]).then_some(()));
     assert!(store.ready().wait().unwrap(), "it serves reads and deletions");
+    let metrics = store.metrics().wait().unwrap();
+    let counts = |it: &str| it.contains("failures_total") && it.contains("QUOTA_EXCEEDED\"} 1");
+    assert!(metrics.lines().any(counts), "{metrics}");
     limit(&store, |limits| limits.quota_bytes = 200_000);
     eventually("its end", || problems(&store).is_empty().then_some(()));
     limit(&store, |limits| limits.quota_bytes = 100_000);
@@ -125,6 +128,33 @@ fn a_full_store_refuses_puts_and_accepts_them_again_after_deletes() {
         .wait()
         .unwrap()
         .contains("libraft_store_keys{cluster=\"tests\",group=\"1\"} 1\n"));
+}
+
+#[test]
+fn a_range_in_reverse_begins_with_its_last_key() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let revisions = ["a", "k/1", "k/2", "k/3", "z"].map(|key| put(&store, key, ""));
+    store.delete("k/2").wait().unwrap();
+    let query = Query::new(KeyRange::prefix("k/")).with_reverse(true).with_limit(2);
+    let keys = |query: Query| {
+        let page = store.range(query).wait().unwrap();
+        (Vec::from_iter(page.items.into_iter().map(|item| item.key)), page.more)
+    };
+    assert_eq!(keys(query.clone()), (vec!["k/3".into(), "k/1".into()], false));
+    assert_eq!(keys(query.with_revision(revisions[4])), (vec!["k/3".into(), "k/2".into()], true));
+}
+
+#[test]
+fn a_transaction_has_more_operations_on_every_member_once_the_limit_is_raised() {
+    let folder = Folder::new();
+    let stores = three(&folder);
+    let large = Txn::new().then((0..1000).map(|number| Operation::put(format!("{number}"), "")));
+    let error = stores[1].txn(large.clone()).wait().unwrap_err();
+    assert!(error.message.contains("raise `operations_max`"), "{error}");
+    limit(&stores[0], |limits| limits.operations_max = 1000);
+    stores[1].txn(large).wait().unwrap();
+    assert_eq!(stores[2].range(KeyRange::all()).wait().unwrap().count, 1000);
 }
 
 #[test]
@@ -166,7 +196,7 @@ fn a_member_that_restarts_without_a_quorum_serves_local_reads_only() {
 fn a_store_shares_a_node_with_other_groups_and_closes_alone() {
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
-    let other = GroupOptions { group_id: 2, ..options(&folder, 1) };
+    let other = GroupOptions { group_id: 2, ..options_of_any_group(&folder, 1) };
     let other = node.start_group(other, recorder(Behaviour::default()).0).unwrap();
     for expected in 1..=2 {
         let store = Store::start(&node, options(&folder, 1)).unwrap();

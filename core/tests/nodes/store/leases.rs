@@ -38,6 +38,20 @@ fn automatic_renewals_keep_a_lease_for_longer_than_one_that_was_dropped() {
 }
 
 #[test]
+fn a_key_with_a_ttl_expires_unless_it_is_put_again_and_leaves_no_lease() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let store = alone(&folder);
+    store.put_with_ttl("extended", "", SHORT_TTL).wait().unwrap();
+    store.put_with_ttl("extended", "", LONG_TTL).wait().unwrap();
+    store.put_with_ttl("brief", "", SHORT_TTL).wait().unwrap();
+    eventually("the expiry", || text(&store, "brief").is_none().then_some(()));
+    assert_eq!(store.leases().wait().unwrap().len(), 1);
+    assert!(store.delete("extended").wait().unwrap());
+    assert!(store.leases().wait().unwrap().is_empty());
+}
+
+#[test]
 fn a_revocation_deletes_all_keys_in_one_revision() {
     let folder = Folder::new();
     let store = alone(&folder);

@@ -1,4 +1,5 @@
 //! The store on real nodes. Its state machine has unit tests, and the simulator adds faults.
+//! This module is compiled twice, for stores in memory and on disk.
 
 mod clients;
 mod keys;
@@ -20,6 +21,11 @@ use crate::support::{eventually, node_options, Folder, TIMEOUT};
 const LONG_TTL: Duration = Duration::from_secs(60);
 
 fn options(folder: &Folder, count: u64) -> GroupOptions {
+    let store_directory = module_path!().ends_with("on_disk").then(|| folder.node(100));
+    GroupOptions { store_directory, ..options_of_any_group(folder, count) }
+}
+
+fn options_of_any_group(folder: &Folder, count: u64) -> GroupOptions {
     let members = (1..=count).map(|node_id| (node_id, folder.address(node_id)));
     let proposal_timeout_ms = TIMEOUT.as_millis() as u64;
     GroupOptions { proposal_timeout_ms, retained_entries: 0, ..GroupOptions::new(1) }

@@ -16,7 +16,8 @@ fn a_store_serves_while_more_state_machines_block_than_the_node_has_threads() {
         let gate = gate.clone();
         let pass = Box::new(move || gate.read().map(drop).or(Ok(())));
         let (machine, _) = recorder(Behaviour { before_apply: Some(pass), ..Behaviour::default() });
-        node.start_group(GroupOptions { group_id, ..options(&folder, 1) }, machine).unwrap()
+        let options = GroupOptions { group_id, ..options_of_any_group(&folder, 1) };
+        node.start_group(options, machine).unwrap()
     };
     let groups: Vec<_> = (2..300).map(start).collect();
     for group in &groups {
@@ -38,7 +39,7 @@ fn writes_wait_for_the_share_of_memory_that_a_stuck_neighbour_leaves() {
     let small = NodeOptions { memory_bytes_max: 16 << 20, ..node_options(&folder, 1) };
     let node = Node::open(small).unwrap();
     let store = Store::start(&node, options(&folder, 1)).unwrap();
-    let unformed = GroupOptions { group_id: 2, ..options(&folder, 2) };
+    let unformed = GroupOptions { group_id: 2, ..options_of_any_group(&folder, 2) };
     let stuck = node.start_group(unformed, recorder(Behaviour::default()).0).unwrap();
     while stuck.propose(&[1; 100_000]).on_complete_quick(drop).is_ok() {}
 

@@ -81,6 +81,8 @@ fn a_large_range_reaches_another_process_whole() {
         all.clone().with_limit(7).with_count(true),
         all.clone().with_limit(12),
         all.clone().with_revision(10),
+        all.clone().with_reverse(true),
+        all.clone().with_reverse(true).with_limit(7).with_count(true),
         all,
         KeyRange::between("k", b"k\xff\x08").into(),
         KeyRange::all().into(),

@@ -38,10 +38,37 @@ impl ConcurrentStateMachine for Gated {
     }
 }
 
+impl libraft::OnDiskStateMachine for Gated {
+    type Snapshot = StoreSnapshot;
+
+    fn open(&mut self) -> MachineResult<libraft::Index> {
+        libraft::OnDiskStateMachine::open(&mut self.0)
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        ConcurrentStateMachine::apply(self, entries)
+    }
+
+    fn sync(&mut self) -> MachineResult<()> {
+        libraft::OnDiskStateMachine::sync(&mut self.0)
+    }
+
+    fn prepare_snapshot(&mut self) -> MachineResult<StoreSnapshot> {
+        ConcurrentStateMachine::prepare_snapshot(self)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        ConcurrentStateMachine::restore_snapshot(self, reader)
+    }
+}
+
 fn gated(folder: &Folder) -> (Node, Store, Arc<Gate>) {
     let node = Node::open(node_options(folder, 1)).unwrap();
     let gate = Arc::<Gate>::default();
-    let wrap = |machine| Machine::concurrent(Gated(machine, gate.clone()));
+    let wrap = |machine| match options(folder, 1).store_directory {
+        Some(_) => Machine::on_disk(Gated(machine, gate.clone())),
+        None => Machine::concurrent(Gated(machine, gate.clone())),
+    };
     let store = Store::start_with(&node, options(folder, 1), wrap).unwrap();
     store.wait_ready(TIMEOUT).wait().unwrap();
     (node, store, gate)

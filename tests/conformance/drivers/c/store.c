@@ -213,7 +213,7 @@ static int32_t serve_key(struct command *command) {
                once = bytes_argument(command, "idempotency_key");
   libraft_store_write_options write = {sizeof write, once.data, once.length};
   libraft_store_put_options put = {sizeof put, once.data, once.length,
-                                   request_number(request, "lease")};
+                                   request_number(request, "lease"), 0};
   uint64_t number = 0;
   int32_t code = UNKNOWN;
   if (is_command(request, "store_get")) {

@@ -42,16 +42,17 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
     ("Txn", "store_transaction", "compares then otherwise idempotency_key"),
     ("TxnResult", "store_txn_result", "results revision succeeded"),
     ("OperationResult", "store_operation_result", "page count value"),
-    ("RangeOptions", "store_range_options", "revision limit keys_only local count"),
+    ("RangeOptions", "store_range_options", "revision limit keys_only local count reverse"),
     ("WriteOptions", "store_write_options", "idempotency_key"),
-    ("PutOptions", "store_put_options", "idempotency_key lease"),
+    ("PutOptions", "store_put_options", "idempotency_key lease ttl"),
     ("WatchOptions", "store_watch_options", "after"),
     ("LockOptions", "store_lock_options", "ttl value"),
     ("LeaseInfo", "lease_info", "id ttl remaining keys"),
     (
         "Limits",
         "store_limits",
-        "quota_bytes history_ms idempotency_window_ms idempotency_bytes_max lock_ttl_ms_max",
+        "quota_bytes history_ms idempotency_window_ms idempotency_bytes_max lock_ttl_ms_max
+         operations_max",
     ),
     (
         "StoreStatus",
@@ -93,6 +94,7 @@ pub const ENUMS: &[(&str, &str)] = &[
 pub const FUNCTIONS: &[(&str, &str)] = &[
     ("Node.close", "node_close"),
     ("Node.start_store", "store_start"),
+    ("Node.start_store_catalog", "catalog_start_stores"),
     ("Node.status", "node_get_status"),
     ("Group.events", "group_set_event_callback"),
     ("Group.status", "group_get_status"),

@@ -2,6 +2,7 @@
 
 package io.libraft;
 
+import java.nio.file.Path;
 import java.time.Duration;
 
 /**
@@ -439,6 +440,30 @@ public final class GroupOptions extends Options {
      */
     public GroupOptions backupKey(String backupKey) {
         set("backupKey", backupKey);
+        return this;
+    }
+
+    /**
+     * Experimental, and for a store only: keeps its keys in a file in this directory, instead
+     * of in memory. The directory is created if it does not exist. Members may differ in this
+     * option, but one that has joined its group must be emptied before it adds or drops it.
+     *
+     * @param storeDirectory the value
+     * @return this
+     */
+    public GroupOptions storeDirectory(Path storeDirectory) {
+        set("storeDirectory", storeDirectory);
+        return this;
+    }
+
+    /**
+     * How much of that file a store keeps in its own memory. The system caches the rest.
+     *
+     * @param storeCacheBytes By default 16 MiB; from 1 MiB to 1 TiB.
+     * @return this
+     */
+    public GroupOptions storeCacheBytes(long storeCacheBytes) {
+        set("storeCacheBytes", storeCacheBytes);
         return this;
     }
 }

@@ -10,7 +10,7 @@ public final class LimitChanges extends Options {
     public LimitChanges() {}
 
     /**
-     * The most memory that the keys, their history and the leases may take.
+     * The most bytes that the keys, their history and the leases may take.
      *
      * @param quotaBytes the value
      * @return this
@@ -61,6 +61,17 @@ public final class LimitChanges extends Options {
      */
     public LimitChanges lockTtlMax(Duration lockTtlMax) {
         set("lockTtlMax", lockTtlMax);
+        return this;
+    }
+
+    /**
+     * How many comparisons a transaction may have, and how many operations in each branch.
+     *
+     * @param operationsMax the value
+     * @return this
+     */
+    public LimitChanges operationsMax(long operationsMax) {
+        set("operationsMax", operationsMax);
         return this;
     }
 }

@@ -41,6 +41,20 @@ abstract class NodeCalls extends NativeObject {
     }
 
     /**
+     * Experimental: like {@code startCatalog}, for a catalog whose groups are all stores. Reach
+     * one by its group id, with {@code connect}. A client key opens every store.
+     *
+     * <p>The stores get the catalog's options. With {@code storeDirectory}, each has a folder
+     * of its own in that, unless its {@code data} begins with "memory".
+     *
+     * @param options the options
+     * @return the result
+     */
+    public Catalog startStoreCatalog(GroupOptions options) {
+        return handle.call("Node.start_store_catalog", Catalog::read, options);
+    }
+
+    /**
      * The group with this id, if it runs on this node.
      *
      * @param groupId the group id

@@ -2,6 +2,8 @@
 
 package io.libraft;
 
+import java.time.Duration;
+
 /** One step of a transaction. */
 public final class Operation extends Encoded {
     Operation(byte[] bytes) {
@@ -100,6 +102,42 @@ public final class Operation extends Encoded {
      */
     public static Operation put(byte[] key, byte[] value, long lease) {
         return Handle.NONE.call("Operation.put", Operation::read, key, value, lease);
+    }
+
+    /**
+     * Creates or replaces a key that is deleted after {@code ttl}, unless it is put again.
+     *
+     * @param key text, stored as UTF-8
+     * @param value text, stored as UTF-8
+     * @param ttl the ttl
+     * @return the result
+     */
+    public static Operation putWithTtl(String key, String value, Duration ttl) {
+        return Handle.NONE.call("Operation.put_with_ttl", Operation::read, key, value, ttl);
+    }
+
+    /**
+     * Creates or replaces a key that is deleted after {@code ttl}, unless it is put again.
+     *
+     * @param key text, stored as UTF-8
+     * @param value bytes, which are copied
+     * @param ttl the ttl
+     * @return the result
+     */
+    public static Operation putWithTtl(String key, byte[] value, Duration ttl) {
+        return Handle.NONE.call("Operation.put_with_ttl", Operation::read, key, value, ttl);
+    }
+
+    /**
+     * Creates or replaces a key that is deleted after {@code ttl}, unless it is put again.
+     *
+     * @param key bytes, which are copied
+     * @param value bytes, which are copied
+     * @param ttl the ttl
+     * @return the result
+     */
+    public static Operation putWithTtl(byte[] key, byte[] value, Duration ttl) {
+        return Handle.NONE.call("Operation.put_with_ttl", Operation::read, key, value, ttl);
     }
 
     /**

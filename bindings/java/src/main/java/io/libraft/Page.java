@@ -7,7 +7,8 @@ import java.util.List;
 /**
  * The result of reading a range.
  *
- * @param items In ascending order of their keys, compared as bytes.
+ * @param items In the order of their keys, compared as bytes: ascending, unless the read
+ *     was in reverse.
  * @param count The number of items. If the read has asked for a count, the keys beyond the
  *     limit are included.
  * @param more Whether the limit has cut off further items.

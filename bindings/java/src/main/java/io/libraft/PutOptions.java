@@ -2,6 +2,8 @@
 
 package io.libraft;
 
+import java.time.Duration;
+
 /** The options of a put. */
 public final class PutOptions extends Options {
     /** Begins with the defaults. */
@@ -37,6 +39,18 @@ public final class PutOptions extends Options {
      */
     public PutOptions idempotencyKey(byte[] idempotencyKey) {
         set("idempotencyKey", idempotencyKey);
+        return this;
+    }
+
+    /**
+     * The key is deleted after this long, from 0.1 seconds to a year, unless it is put again.
+     * It gets a lease of its own, so this excludes {@code lease}.
+     *
+     * @param ttl the value
+     * @return this
+     */
+    public PutOptions ttl(Duration ttl) {
+        set("ttl", ttl);
         return this;
     }
 }

@@ -62,4 +62,15 @@ public final class RangeOptions extends Options {
         set("local", local);
         return this;
     }
+
+    /**
+     * Returns the items in descending order, so that a limit keeps the last keys of the range.
+     *
+     * @param reverse the value
+     * @return this
+     */
+    public RangeOptions reverse(boolean reverse) {
+        set("reverse", reverse);
+        return this;
+    }
 }

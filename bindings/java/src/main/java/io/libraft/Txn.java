@@ -2,7 +2,10 @@
 
 package io.libraft;
 
-/** An atomic "if, then, else". Each list has at most 128 items. */
+/**
+ * An atomic "if, then, else". Each list has at most {@code operationsMax} items, by default
+ * 128.
+ */
 public final class Txn extends Options {
     /** Begins with the defaults. */
     public Txn() {}

@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use super::key::Key;
-use super::record::KeyRecord;
 use super::versions::Versions;
+use crate::store::state::map::{directed, precedes};
+use crate::store::state::record::KeyRecord;
 
 #[derive(Default)]
 pub(super) struct KeyIndex {
@@ -23,18 +24,20 @@ impl KeyIndex {
         self.live.get(key)?.current()
     }
 
-    /// The keys from `start` on.
-    pub fn keys_from(
+    pub fn keys_in(
         &self,
-        start: &[u8],
+        bounds: (Bound<&[u8]>, Bound<&[u8]>),
+        is_reverse: bool,
         includes_deleted: bool,
     ) -> impl Iterator<Item = (&[u8], &Versions)> {
-        let bounds = (Bound::Included(start), Bound::Unbounded);
         let deleted = includes_deleted.then(|| self.deleted.range::<[u8], _>(bounds));
-        let mut deleted = deleted.unwrap_or_default().peekable();
-        let mut live = self.live.range::<[u8], _>(bounds).peekable();
+        let mut deleted = directed(deleted.unwrap_or_default(), is_reverse).peekable();
+        let mut live = directed(self.live.range::<[u8], _>(bounds), is_reverse).peekable();
         std::iter::from_fn(move || {
-            let earlier = deleted.next_if(|(key, _)| live.peek().is_none_or(|(it, _)| key < it));
+            let is_earlier = |(key, _): &(&Key, _)| {
+                live.peek().is_none_or(|(other, _)| precedes(key, other, is_reverse))
+            };
+            let earlier = deleted.next_if(is_earlier);
             earlier.or_else(|| live.next()).map(|(key, versions)| (&**key, versions))
         })
     }
@@ -59,6 +62,9 @@ impl KeyIndex {
         let previous = versions.current().cloned();
         let record = successor(previous.as_ref());
         versions.push(record.clone());
+        if record.is_tombstone() {
+            self.deleted.extend(self.live.remove_entry(key));
+        }
         (record, previous)
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::record::KeyRecord;
+use crate::store::state::record::KeyRecord;
 use crate::store::Revision;
 
 /// In ascending order of their revisions; never empty.
@@ -25,12 +25,18 @@ impl Versions {
         self.get(self.len() - 1).filter(|record| !record.is_tombstone())
     }
 
-    /// The records that reads from `oldest` through `newest` need, and the events of those
-    /// revisions with their previous items.
-    pub fn needed(&self, oldest: Revision, newest: Revision) -> impl Iterator<Item = &KeyRecord> {
-        let before = oldest.saturating_sub(1);
-        let later = self.count_through(before)..self.count_through(newest);
-        self.at(before).into_iter().chain(later.filter_map(|position| self.get(position)))
+    /// The newest record up to `revision`, or else the oldest.
+    pub fn nearest(&self, revision: Revision) -> &KeyRecord {
+        match self {
+            Versions::One(only) => only,
+            Versions::Many(records) => &records[self.count_through(revision).saturating_sub(1)],
+        }
+    }
+
+    /// The records from `revision` on.
+    pub fn since(&self, revision: Revision) -> impl Iterator<Item = &KeyRecord> {
+        let first = self.count_through(revision.saturating_sub(1));
+        (first..self.len()).filter_map(|position| self.get(position))
     }
 
     pub fn push(&mut self, record: KeyRecord) {
