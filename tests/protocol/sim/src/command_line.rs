@@ -10,7 +10,9 @@ use crate::moments::Reached;
 use crate::observation::Violation;
 use crate::report::Report;
 use crate::runner::{minimise, once_failed, run_many, run_one, Summary};
-use crate::settings::{Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, STORE_SEEDS};
+use crate::settings::{
+    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, STORE_SEEDS,
+};
 
 const USAGE: &str = "\
 sim --seed N [--steps K] [--without KIND,KIND] [--quiet]            one world, with its transcript
@@ -144,7 +146,8 @@ fn show_many(order: &Arguments) -> ExitCode {
     let with_catalog = |seed| order.long && seed % 6 == 3;
     let with_store = |seed| order.long && seed % 3 == 2;
     let seeds = order.seeds.clone().flat_map(|seed| {
-        let store = with_store(seed).then_some(STORE_SEEDS + seed / 3 + 1);
+        let of_kind = if seed % 2 == 0 { STORE_SEEDS } else { ON_DISK_STORE_SEEDS };
+        let store = with_store(seed).then_some(of_kind + seed / 6 + 1);
         let catalog = with_catalog(seed).then_some(CATALOG_SEEDS + seed / 6 + 1);
         let crowded = with_crowd(seed).then_some(CROWDED_SEEDS + seed / 50);
         [seed].into_iter().chain(store).chain(catalog).chain(crowded)

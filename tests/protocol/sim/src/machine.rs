@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
+use libraft::internals::disk::{Disk, MemoryDisk};
 use libraft::internals::ids::{GroupId, Index};
 use libraft::machine::{
     AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot,
@@ -37,6 +38,8 @@ pub type Shared = Arc<Mutex<Registers>>;
 #[derive(Clone, Default)]
 pub struct Store {
     states: Arc<Mutex<Vec<Registers>>>,
+    /// Has the file of a hosted store.
+    disk: MemoryDisk,
 }
 
 impl Store {
@@ -70,11 +73,11 @@ impl Store {
     /// The store after a crash. If the power failed too, any state since the last sync may be left.
     pub fn after_crash(&self, random: Option<&mut Random>) -> Store {
         let states = self.lock();
-        let kept = match random {
-            Some(random) => random.pick(&states).cloned(),
-            None => states.last().cloned(),
+        let (kept, disk) = match random {
+            Some(random) => (random.pick(&states).cloned(), self.disk.crash(random.clone().next())),
+            None => (states.last().cloned(), self.disk.image()),
         };
-        Store { states: Arc::new(Mutex::new(kept.into_iter().collect())) }
+        Store { states: Arc::new(Mutex::new(kept.into_iter().collect())), disk }
     }
 }
 
@@ -110,6 +113,10 @@ pub struct Activity {
 impl RegisterMachine {
     fn is_on_disk(&self) -> bool {
         self.shape.kind == MachineKind::OnDisk
+    }
+
+    pub fn disk_of_hosted(&self) -> Option<Arc<dyn Disk>> {
+        self.is_on_disk().then(|| Arc::new(self.store.disk.clone()) as _)
     }
 
     fn registers(&self) -> Registers {
@@ -292,8 +299,11 @@ impl RegisterMachine {
         let place = self.run.place;
         let group_id = self.group_id;
         let kind = self.shape.kind;
-        let applied_index = registers.applied;
+        let mut applied_index = registers.applied;
         let applied = registers.swapped;
+        if let (Some(hosted), MachineKind::OnDisk) = (&mut self.hosted, kind) {
+            applied_index = applied_index.max(hosted.open(applied));
+        }
         *lock(&self.shared) = registers;
         self.run.observe(move |see| {
             see(&Observation::MachineOpened { place, group_id, kind, applied })
@@ -368,7 +378,8 @@ impl RegisterMachine {
         if let Some(Err(error)) = self.hosted.as_mut().map(|it| it.apply(&entries, &mut results)) {
             return self.answer(reply, Err(error));
         }
-        if self.is_on_disk() {
+        // The file of a store has only what was synced.
+        if self.is_on_disk() && self.hosted.is_none() {
             self.store.put(self.registers());
         }
         if entries.iter().any(|entry| entry.index <= self.shape.restored_index) {
@@ -385,8 +396,12 @@ impl RegisterMachine {
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
+        if self.hosted.is_some() {
+            self.store.put(self.registers());
+        }
         self.store.sync();
-        self.answer(reply, Ok(()));
+        let synced = self.hosted.as_mut().map_or(Ok(()), HostedStore::sync);
+        self.answer(reply, synced);
     }
 
     fn prepare_snapshot(&mut self, reply: Reply<Box<dyn SnapshotSaver>>) {

@@ -5,6 +5,8 @@ use std::fmt;
 
 /// The seeds above this one give store worlds: see `store/`.
 pub const STORE_SEEDS: u64 = 1_000_000_000;
+/// Those above this one give store worlds whose stores are on disk.
+pub const ON_DISK_STORE_SEEDS: u64 = 1_500_000_000;
 /// Those above this one give catalog worlds instead: see `catalog/`.
 pub const CATALOG_SEEDS: u64 = 2_000_000_000;
 /// And those above this one give crowded worlds: see `budget.rs`.
@@ -128,6 +130,11 @@ impl Settings {
     /// The store world with this number, counted from 1.
     pub fn of_store_world(number: u64) -> Settings {
         Settings::new(STORE_SEEDS + number)
+    }
+
+    /// The world with this number, counted from 1, whose stores are on disk.
+    pub fn of_on_disk_store_world(number: u64) -> Settings {
+        Settings::new(ON_DISK_STORE_SEEDS + number)
     }
 
     /// The catalog world with this number, counted from 1.

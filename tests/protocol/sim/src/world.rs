@@ -26,7 +26,8 @@ use crate::operator::{is_poison, Recoveries, SharedNotes};
 use crate::random::Random;
 use crate::report::Report;
 use crate::settings::{
-    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, OUTLIVING_SEEDS, STORE_SEEDS,
+    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, OUTLIVING_SEEDS,
+    STORE_SEEDS,
 };
 use crate::storages::give_storages;
 use crate::store::StoreClients;
@@ -197,7 +198,7 @@ impl World {
         } else if settings.seed > CATALOG_SEEDS {
             world.give_catalog();
         } else if settings.seed > STORE_SEEDS {
-            world.give_stores();
+            world.give_stores(settings.seed > ON_DISK_STORE_SEEDS);
         } else if world.has(Fault::IdempotencyKey) {
             let groups = world.groups.iter_mut().map(|plan| &mut plan.options);
             world.caller.use_keys(&mut world.random, groups);

@@ -1,8 +1,8 @@
 //! A fixed set of worlds, starting with those that once failed; see `docs/internals/simulator.md`.
 //!
 //! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200. There is one store world for
-//! every five of those: here 1 up to 40. There is one catalog world for every ten, and one
-//! crowded world for every fifty.
+//! every five of those: here 1 up to 40. There is one with stores on disk and one catalog world for
+//! every ten, and one crowded world for every fifty.
 
 use std::ops::Range;
 use std::process::Command;
@@ -27,6 +27,8 @@ const COMPARED_STORES: u64 = 4;
 const COMPARED_CATALOGS: u64 = 2;
 /// There is one store world for this many others.
 const PER_STORE_WORLD: u64 = 5;
+/// The same for those whose stores are on disk.
+const PER_ON_DISK_STORE_WORLD: u64 = 10;
 /// The same for catalog worlds.
 const PER_CATALOG_WORLD: u64 = 10;
 /// The same for crowded worlds.
@@ -221,6 +223,15 @@ const STORE_MINIMUMS: &[(&str, u64)] = &[
     ("while a backup is replayed", 800),
 ];
 
+/// The same for those whose stores are on disk.
+const ON_DISK_STORE_MINIMUMS: &[(&str, u64)] = &[
+    ("store: compactions applied", 8_000),
+    ("store: files opened", 4_000),
+    ("store: snapshots restored", 1_000),
+    ("store: transactions", 10_000),
+    ("store: watches with events", 2_400),
+];
+
 /// The same for the catalog worlds.
 const CATALOG_MINIMUMS: &[(&str, u64)] = &[
     ("catalog: all disks lost", 80),
@@ -317,6 +328,17 @@ fn store_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
     println!("{} store worlds\n{}", sum.worlds, sum.counters);
     assert_none_failed(&sum.failed);
     assert_enough_happened(STORE_MINIMUMS, sum.worlds * PER_STORE_WORLD, &sum.counters);
+}
+
+#[test]
+fn worlds_of_a_fixed_set_with_stores_on_disk_keep_all_rules_and_do_not_idle() {
+    let per = PER_ON_DISK_STORE_WORLD;
+    let numbers = worlds().filter(|seed| seed % per == 0);
+    let stores = numbers.map(|seed| Settings::of_on_disk_store_world(seed / per));
+    let sum = run_many(stores, 5, |_, _| {});
+    println!("{} worlds with stores on disk\n{}", sum.worlds, sum.counters);
+    assert_none_failed(&sum.failed);
+    assert_enough_happened(ON_DISK_STORE_MINIMUMS, sum.worlds * per, &sum.counters);
 }
 
 #[test]

@@ -86,7 +86,7 @@ impl StoreClients {
         machine: RegisterMachine,
     ) -> libraft::Result<Group> {
         let key = (machine.run.id, machine.group_id);
-        let store = Store::start_with(node, options, |store| {
+        let store = Store::start_on(node, options, machine.disk_of_hosted(), |store| {
             let hosted = Some(HostedStore::new(store, &machine.run, machine.group_id));
             Machine::deferred(RegisterMachine { hosted, ..machine })
         })?;

@@ -19,7 +19,7 @@ use libraft::store::{Command, Response, StoreMachine, StoreSnapshot};
 use super::StoreObservation;
 use crate::hub::NodeRun;
 use crate::machine::{hash_of, lock};
-use crate::observation::Observation;
+use crate::observation::{Observation, Violation};
 use crate::registers::Payload;
 use crate::system::sleep;
 
@@ -45,6 +45,22 @@ pub struct PreparedStore {
 impl HostedStore {
     pub fn new(machine: StoreMachine, run: &NodeRun, group_id: GroupId) -> HostedStore {
         HostedStore { machine, run: run.clone(), group_id }
+    }
+
+    /// For a store on disk. Returns the last entry of its file, which must have kept `synced`.
+    pub fn open(&mut self, synced: Index) -> Index {
+        self.run.hub.count("store: files opened");
+        let opened = libraft::OnDiskStateMachine::open(&mut self.machine);
+        if !opened.as_ref().is_ok_and(|index| *index >= synced) {
+            let place = self.run.place;
+            let what = format!("{place} has synced entry {synced}, and its file has {opened:?}");
+            self.run.hub.break_rule(Violation { rule: "durability", what });
+        }
+        opened.unwrap_or(0)
+    }
+
+    pub fn sync(&mut self) -> MachineResult<()> {
+        libraft::OnDiskStateMachine::sync(&mut self.machine)
     }
 
     /// Applies entries, and replaces the `results` of those that are commands.

@@ -33,6 +33,8 @@ use workload::Workload;
 
 /// The rates of clocks, in millionths. Leases are safe if no two differ by more than 10%.
 pub const CLOCK_RATES: RangeInclusive<u64> = 950_000..=1_050_000;
+/// The `machine_version` that every store has at least.
+const STORE_VERSION: u64 = 1;
 /// An abandoned lease ends within its TTL and this many election timeouts.
 const EXPIRES_WITHIN_ELECTIONS: u64 = 10;
 /// If all nodes keep restarting, it ends once the group has served for this many TTLs.
@@ -49,14 +51,16 @@ fn status_of(store: &Store) -> Option<StoreStatus> {
 
 impl World {
     /// Makes this a store world.
-    pub fn give_stores(&mut self) {
+    pub fn give_stores(&mut self, is_on_disk: bool) {
         self.hub.count("store worlds");
         let workload = Workload::drawn(&mut self.random);
         self.stores = Some(StoreClients::new(&self.hub, workload));
         self.clock_rates = CLOCK_RATES;
         for plan in &mut self.groups {
-            plan.shape.kind = MachineKind::Concurrent;
+            plan.shape.kind =
+                if is_on_disk { MachineKind::OnDisk } else { MachineKind::Concurrent };
             plan.shape.quick = false;
+            plan.options.machine_version = STORE_VERSION;
         }
         // A watcher is most at risk when its member falls behind, and gets a snapshot.
         if self.random.once_in(2) {

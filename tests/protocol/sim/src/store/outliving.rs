@@ -55,6 +55,7 @@ impl World {
         plan.options = GroupOptions { state_comparison_interval_ms: 0, ..plan.options.clone() };
         plan.shape.kind = MachineKind::Concurrent;
         plan.shape.quick = false;
+        plan.options.machine_version = super::STORE_VERSION;
         for node in &mut self.nodes {
             node.behaviour = Default::default();
         }
