@@ -68,7 +68,10 @@ fn run(options: &Options) -> Result<(), Box<dyn Error>> {
                 Some(path) => {
                     let file = recorder::open(path)
                         .map_err(|error| format!("cannot open {}: {error}", path.display()))?;
-                    let wrap = |machine| Machine::concurrent(Recorder { machine, file });
+                    let wrap = |machine| match group.store_directory {
+                        Some(_) => Machine::on_disk(Recorder { machine, file }),
+                        None => Machine::concurrent(Recorder { machine, file }),
+                    };
                     Store::start_with(&node, group.clone(), wrap)?
                 }
             };

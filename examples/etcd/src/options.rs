@@ -14,6 +14,7 @@ usage: libraft-etcd --node ID --directory PATH --clients ADDRESS --member ID=ADD
        libraft-etcd --generate-keys
   --node ID              this member
   --directory PATH       its data
+  --store-directory PATH keeps the keys there, instead of in memory
   --clients ADDRESS      where it serves etcd's protocol, such as 127.0.0.1:2379
   --member ID=ADDRESS    where a member listens for its peers; once for each, including this one
   --connect ADDRESS      runs no member, and is a client of this one and its peers; may be repeated
@@ -73,6 +74,7 @@ impl Options {
             match option.as_str() {
                 "--node" => node_id = Some(parse(&option, &value()?)?),
                 "--directory" => directory = Some(value()?),
+                "--store-directory" => group.store_directory = Some(value()?.into()),
                 "--clients" => clients = Some(loopback(&option, &value()?)?),
                 "--member" => {
                     let value = value()?;

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader};
 use libraft::store::{Command, Response, StoreMachine, StoreSnapshot};
-use libraft::{Bytes, ConcurrentStateMachine};
+use libraft::{Bytes, ConcurrentStateMachine, Index};
 
 pub struct Recorder {
     pub machine: StoreMachine,
@@ -50,5 +50,29 @@ impl ConcurrentStateMachine for Recorder {
 
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         self.machine.restore_snapshot(reader)
+    }
+}
+
+impl libraft::OnDiskStateMachine for Recorder {
+    type Snapshot = StoreSnapshot;
+
+    fn open(&mut self) -> MachineResult<Index> {
+        libraft::OnDiskStateMachine::open(&mut self.machine)
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        ConcurrentStateMachine::apply(self, entries)
+    }
+
+    fn sync(&mut self) -> MachineResult<()> {
+        libraft::OnDiskStateMachine::sync(&mut self.machine)
+    }
+
+    fn prepare_snapshot(&mut self) -> MachineResult<StoreSnapshot> {
+        ConcurrentStateMachine::prepare_snapshot(self)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        ConcurrentStateMachine::restore_snapshot(self, reader)
     }
 }

@@ -105,6 +105,9 @@ func (c *cluster) commandLine(m *member, index int, peers []string) []string {
 	if !c.system.isEtcd() {
 		words := []string{example, "--node", fmt.Sprint(index + 1),
 			"--directory", m.directory, "--clients", m.endpoint}
+		if *onDisk {
+			words = append(words, "--store-directory", m.directory+".store")
+		}
 		for other, peer := range peers {
 			words = append(words, "--member", fmt.Sprintf("%d=%s", other+1, peer))
 		}

@@ -16,6 +16,7 @@ const patience = 2 * time.Minute
 var (
 	control = flag.Bool("control", false, "judges etcd itself instead of libraft")
 	connect = flag.Bool("connect", false, "robustness: uses the store through Store::connect")
+	onDisk  = flag.Bool("on-disk", false, "the members keep their keys on disk")
 	only    = flag.String("only", "", "robustness: only the scenarios whose name contains this")
 	rounds  = flag.Int("rounds", 0, "robustness, bench: how often each run is made (1, and 3)")
 	rows    = flag.String("rows", "puts,grpc,latency,lock,memory,watchers",
