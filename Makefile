@@ -37,7 +37,7 @@ example      = $(CC) $(CFLAGS) -std=c11 -Wall -Wextra -pedantic -Werror -Iinclud
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv sql \
-        bench bench-instructions bench-compare bench-groups bench-snapshots bench-languages \
+        bench bench-instructions bench-compare bench-groups bench-snapshots bench-store bench-languages \
         generate docs docs-pages dist install clean
 
 help: ## list the targets
@@ -137,6 +137,11 @@ bench-snapshots: ## measure snapshot transfers, also of databases, and backups: 
 	@$(CARGO_RUN) -p libraft-bench -- snapshots $(ARGS)
 	@bindings/python/stage $(PROFILE)
 	@PYTHONPATH=target/python target/venv/bin/python -B tests/bench/snapshots.py $(ARGS)
+
+bench-store: raftctl ## fill a store on disk with 8 GiB, and restart it: ARGS="--mib 1024 --random"
+	@.ci/setup python
+	@bindings/python/stage $(PROFILE)
+	@PYTHONPATH=target/python target/venv/bin/python -B tests/bench/store_on_disk.py $(BUILD)/raftctl $(ARGS)
 
 bench-languages: ## the throughput of every language, compared with Rust: ARGS="--seconds 1"
 	@.ci/setup conformance
