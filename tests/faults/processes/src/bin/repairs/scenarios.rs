@@ -125,15 +125,18 @@ fn majority_down(nodes: &mut Deployment, operator: &mut Operator) {
 fn one_survivor(nodes: &mut Deployment, operator: &mut Operator) {
     // The survivor has every acknowledged write, so none may be lost.
     nodes.check();
+    operator.types(1, "backup archive", "");
     for node in [2, 3] {
         nodes.destroy(node);
     }
     nodes.stop(1);
-    operator.types(1, "recover --lost 2,3", "recover\n");
+    operator.types(1, "recover --lost 2,3 --archive archive", "recover\n");
     for node in [1, 2] {
         nodes.start(node);
         operator.reads(node, "ready", "is ready");
     }
+    operator.types(1, "backup archive", "");
+    operator.types(1, "backups acknowledge archive --group 7", "");
     let new = nodes.cluster.grow() + 1;
     nodes.start_joining(new);
     change_voters(nodes, operator, 1, &format!("replace 3 {new} {}", nodes.address(new)));
@@ -144,6 +147,7 @@ fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
     // Both survivors miss the last writes, and one misses more. So the choice matters, and
     // something is lost.
     let survivors @ [_, ahead] = [others[0], others[1]];
+    operator.types(leader, "backup archive", "");
     for node in survivors {
         nodes.kill(node);
         nodes.wait_for_writes(&nodes.running());
@@ -165,7 +169,7 @@ fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
 
     let inventories = survivors.map(|node| operator.saves(node, "recover inventory", node));
     let lost = format!("{leader},{},{}", others[2], others[3]);
-    let command = format!("recover plan --lost {lost} {}", inventories.join(" "));
+    let command = format!("recover plan --lost {lost} {} --archive archive", inventories.join(" "));
     let apply = format!("recover apply {}", operator.saves(ahead, &command, "plan"));
     let declined =
         operator.run(ahead, &format!("{apply} --all"), "no\n").expect_err("the answer is no");
