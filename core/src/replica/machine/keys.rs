@@ -58,7 +58,10 @@ impl IdempotencyKeys {
         };
         // The table could not tell which entries a state from before it still needs.
         let fits = |stored: &StoredKeys| {
-            let last_user_index = stored.last_user_index.or(cx.meta.last_user_index);
+            // A backup does not say. The meta does, but only for the snapshot that the log follows.
+            let recorded =
+                if stored.index == compacted_index { cx.meta.last_user_index } else { None };
+            let last_user_index = stored.last_user_index.or(recorded);
             stored.index >= compacted_index && reported >= last_user_index.unwrap_or(stored.index)
         };
         let (table, index) = match stored {

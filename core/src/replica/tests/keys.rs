@@ -219,3 +219,23 @@ fn a_group_of_new_members_takes_keys_although_one_has_died_as_it_formed() {
     let [call] = world.propose_keyed(2, [("a", given(1))]);
     assert!(world.has_succeeded(call));
 }
+
+#[test]
+fn a_stored_snapshot_of_a_member_in_memory_lets_a_state_on_disk_skip_no_entry() {
+    let mut world = formed_with(|node_id| on_disk(node_id, &[1, 2, 3]));
+    world.propose_keyed(1, [("first", given(1))]);
+    for _ in 0..2 {
+        world.sync_machine(3);
+        world.snapshot_all();
+    }
+    world.propose_keyed(1, [("second", given(2))]);
+    let index = world.status(3).last_index;
+    world.crash(3);
+    // It had arrived, but was not restored yet. It does not say which entries the state lacks.
+    let applied_index = world.restart_without_machine(3).unwrap();
+    let keys =
+        Some(Box::new(StoredKeys { table: Default::default(), index, last_user_index: None }));
+    world.step(3, ReplicaEvent::MachineOpened { applied_index, keys });
+    world.run(&[&[1, 2, 3]], 80);
+    assert_eq!(world.applied(3), ["first", "second"]);
+}
