@@ -58,6 +58,9 @@ demo-mixed: ## the same, with the key-value programs of all languages as one clu
 demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and add a member
 	@tests/examples/sql/demo $(BUILD)/sql
 
+demo-witness: sql raftctl ## SQLite on two servers and a witness: kill each in turn, then take a server's disk
+	@tests/examples/sql/witness $(BUILD)/raftctl $(BUILD)/sql
+
 demo-rocksdb: lib raftctl ## 64 regions on RocksDB: add a node, move regions under load, delete one
 	@.ci/setup examples
 	@tests/examples/rocksdb/run --demo $(BUILD)

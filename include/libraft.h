@@ -511,6 +511,8 @@
 #define LIBRAFT_PROBLEM_BACKUP_OVERDUE 211
 // A backup has entries that a recovery of the group has lost.
 #define LIBRAFT_PROBLEM_BACKUP_AHEAD 212
+// This witness keeps a growing log for a member that does not store it.
+#define LIBRAFT_PROBLEM_WITNESS_LOG_GROWS 213
 // The replica is out of service.
 #define LIBRAFT_PROBLEM_GROUP_FAILED 301
 // This replica was removed from the group.
@@ -543,6 +545,8 @@
 #define LIBRAFT_PROBLEM_AWAITS_RESTORE 315
 // Another node still has a replica of an earlier formation, which has no leader.
 #define LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP 316
+// This node has asked to join the group, so far in vain.
+#define LIBRAFT_PROBLEM_JOIN_FAILS 317
 // The group has no leader that this node knows.
 #define LIBRAFT_PROBLEM_NO_LEADER 401
 // The leader commits nothing.
@@ -587,6 +591,8 @@
 #define LIBRAFT_PROBLEM_CATALOG_FULL 606
 // The catalog lists a group of which no node has a replica.
 #define LIBRAFT_PROBLEM_NO_REPLICA 607
+// Some groups have a majority of their voters in one zone, although that can be avoided.
+#define LIBRAFT_PROBLEM_ZONE_HAS_MAJORITY 608
 // The store refuses writes that need more space.
 #define LIBRAFT_PROBLEM_STORE_FULL 701
 // The store refuses new idempotency keys.
@@ -1162,6 +1168,12 @@ typedef struct libraft_initial_member {
 //   newest backup. By default 0.
 // - `store_cache_bytes`: How much of that file a store keeps in its own memory. The system caches
 //   the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+// - `witness`: Experimental: this member is a witness, which votes and keeps the log. Its state
+//   machine is never called, and it serves no proposals or reads. A group with a witness needs two
+//   full voters. A member that has joined its group must be emptied before it changes this option.
+//   By default 0.
+// - `join_voters`: With `join`, the node becomes a voter if the group has fewer than this many.
+//   Otherwise it stays a learner. By default 3; from 0 to 64.
 typedef const char *libraft_group_tuning;
 
 // The options of a group on one node. Set `group_id`, and `initial_members` to form a new group.
@@ -1200,6 +1212,13 @@ typedef struct libraft_group_options {
   // At most one of each kind.
   struct libraft_extension *const *extensions;
   size_t extensions_count;
+  // The addresses of some members, separated by commas. They need the option "clients_max". If
+  // this node is no member when the group starts on it, it asks them to add it, even if it was
+  // removed. See also "join_voters".
+  const char *join;
+  // The client key for `join`, with the role admin, or the path of a file that has it. By
+  // default, one is derived from the cluster key.
+  const char *join_key;
 } libraft_group_options;
 
 // Opens the state machine. Called once at each start of the group, before any other callback. An
@@ -1501,6 +1520,9 @@ typedef struct libraft_node_options {
   struct libraft_extension *const *extensions;
   size_t extensions_count;
   libraft_node_tuning tuning;
+  // The name that nodes share if they may fail together. A catalog spreads the voters of each
+  // group over the zones. At most 64 bytes. By default, the host of the node's address.
+  const char *zone;
 } libraft_node_options;
 
 // The options of a queue.

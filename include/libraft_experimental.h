@@ -54,6 +54,9 @@
 // Creates an empty file, to write it. No file has this name yet.
 #define LIBRAFT_FILE_CREATE 1
 
+// Experimental: votes and keeps the log, but has no state machine. See `witness`.
+#define LIBRAFT_MEMBER_WITNESS 3
+
 // The catalog of a cluster, on one node: see THE CATALOG.
 typedef struct libraft_catalog libraft_catalog;
 

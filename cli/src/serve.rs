@@ -1,7 +1,8 @@
-//! `raftctl serve`: a member of a store, or of a catalog of stores, without a program around it.
+//! `raftctl serve`: a member of a store or of a catalog of stores, or a witness, without a program
+//! around it.
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -24,7 +25,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const PAGE_TIMEOUT: Duration = Duration::from_millis(500);
 const SIGHUP: i32 = 1;
 
-/// Run a member of a store, or a node of a catalog of stores, until SIGTERM or SIGINT
+/// Run a member of a store, a node of a catalog of stores, or a witness, until SIGTERM or SIGINT
 ///
 /// It is the same member as that of a program that opens the store, for example the third voter
 /// beside two such programs. The cluster key comes from --cluster-key-file, or else from the
@@ -45,7 +46,7 @@ pub struct ServeArguments {
     /// The data directory of the node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
     directory: PathBuf,
-    /// The id of the store's group, or of the catalog's
+    /// The id of the group, or of the catalog
     #[arg(short, long, default_value_t = 1, value_name = "ID")]
     group: u64,
     /// Experimental: keep the keys in this directory, instead of in memory
@@ -57,9 +58,20 @@ pub struct ServeArguments {
     /// in --store-directory. With `--data memory` it stays in memory.
     #[arg(long, conflicts_with = "restore_from")]
     catalog: bool,
+    /// Experimental: run a witness, for a store or for any program's state machine
+    ///
+    /// It votes and keeps the log, but has no state. Give it the `tick_ms` and `election_ticks` of
+    /// the other members.
+    #[arg(long, conflicts_with_all = ["catalog", "store_directory", "backup_to", "restore_from"])]
+    witness: bool,
+    /// If this node is no member at its start, ask the members at these addresses to add it
+    ///
+    /// They need `clients_max`. The options `join_voters` and `join_key` apply.
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    join: Vec<String>,
     /// The initial members, the same on each of them and at every start
     ///
-    /// Without them, a new node waits to be added.
+    /// Without them and --join, a new node waits to be added.
     #[arg(long, alias = "member", value_name = "ID=ADDRESS", value_delimiter = ',')]
     #[arg(value_parser = member, required_unless_present = "listen_address")]
     members: Vec<InitialMember>,
@@ -114,47 +126,52 @@ pub fn run(arguments: &ServeArguments) -> CliResult<()> {
 #[derive(Clone)]
 enum Server {
     Store(Store),
-    Catalog(Node),
+    /// That of a catalog, or of a witness.
+    Node(Node),
 }
 
 impl Server {
     fn open(mut node: NodeOptions, group: GroupOptions, is_catalog: bool) -> Result<Server> {
-        if !is_catalog {
+        if !is_catalog && !group.witness {
             return Store::open(node, group).map(Server::Store);
         }
         group.check()?;
         node.listen_as_member(&group);
         let node = Node::open(node)?;
-        Catalog::start_stores(&node, group)?;
-        Ok(Server::Catalog(node))
+        if is_catalog {
+            Catalog::start_stores(&node, group)?;
+        } else {
+            node.start_witness(group)?;
+        }
+        Ok(Server::Node(node))
     }
 
     /// `None` while another process runs the node.
     fn own_node(&self) -> Option<Node> {
         match self {
             Server::Store(store) => store.own_node(),
-            Server::Catalog(node) => Some(node.clone()),
+            Server::Node(node) => Some(node.clone()),
         }
     }
 
     fn health(&self, timeout: Duration) -> Result<Health> {
         match self {
             Server::Store(store) => store.health().timeout(timeout).wait(),
-            Server::Catalog(node) => node.health(),
+            Server::Node(node) => node.health(),
         }
     }
 
     fn metrics(&self) -> Result<String> {
         match self {
             Server::Store(store) => store.metrics().timeout(PAGE_TIMEOUT).wait(),
-            Server::Catalog(node) => node.metrics(),
+            Server::Node(node) => node.metrics(),
         }
     }
 
     fn close(&self) -> Result<()> {
         match self {
             Server::Store(store) => store.close().wait(),
-            Server::Catalog(node) => node.close().wait(),
+            Server::Node(node) => node.close().wait(),
         }
     }
 }
@@ -293,6 +310,8 @@ impl ServeArguments {
         }
         let mut group = GroupOptions::new(self.group);
         group.initial_members.clone_from(&self.members);
+        group.witness = self.witness;
+        group.join.clone_from(&self.join);
         group.store_directory.clone_from(&self.store_directory);
         group.backup_to = self.backup_to.as_deref().map(archive).transpose()?;
         group.restore_from = self.restore_from.as_deref().map(archive).transpose()?;
@@ -300,6 +319,7 @@ impl ServeArguments {
             let (name, value) = option.split_once('=').ok_or("write --option NAME=VALUE")?;
             if name.starts_with("cluster_key")
                 || name == "backup_key"
+                || name == "join_key" && !Path::new(value).is_file()
                 || value.contains("PRIVATE KEY")
             {
                 let advice = format!("use a file, or {KEY_VARIABLE} for the cluster key");

@@ -125,7 +125,10 @@ fn position(group: &StoppedGroup) -> String {
 }
 
 fn voters(group: &StoppedGroup) -> String {
-    let voters = group.members.iter().filter(|m| m.role == libraft::MemberRole::Voter);
+    let voters = group
+        .members
+        .iter()
+        .filter(|m| matches!(m.role, libraft::MemberRole::Voter | libraft::MemberRole::Witness));
     let ids: Vec<String> = voters.map(|member| member.node_id.to_string()).collect();
     if ids.is_empty() {
         "-".to_string()

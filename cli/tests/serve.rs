@@ -204,6 +204,32 @@ fn it_is_the_third_voter_beside_two_programs_and_returns_when_it_was_emptied() {
 }
 
 #[test]
+fn a_witness_joins_two_programs_by_itself_and_lets_one_of_them_go_on() {
+    let folder = Folder::new("witness");
+    let key = libraft::generate_cluster_key().unwrap();
+    let ports = [(); 3].map(|()| Port::reserve().unwrap());
+    let members = Vec::from_iter((1..=2).zip(ports.iter().map(|port| port.address.to_string())));
+    let [first, second] = [1, 2].map(|node_id| {
+        let mut node = folder.node(node_id).with_credentials(Credentials::ClusterKey(key.clone()));
+        node.clients_max = 4;
+        Store::open(node, GroupOptions::new(1).with_initial_members(members.clone())).unwrap()
+    });
+    let own = ports[2].address;
+    let arguments = format!("--witness --listen-address {own} --join {}", ports[0].address);
+    let mut served = folder.serve(&arguments, &key);
+    eventually(|| match folder.shell("raftctl members -d 3") {
+        (true, table) if table.contains("witness ") && table.contains("fail: 1") => Ok(()),
+        (_, text) => Err(text),
+    });
+    first.close().wait().unwrap();
+    eventually(|| second.put("a", "1").wait());
+    served.await_log("node 1 does not answer");
+    served.kill(libc::SIGTERM);
+    assert_eq!(served.code(), Some(0));
+    second.close().wait().unwrap();
+}
+
+#[test]
 fn another_host_runs_the_commands_that_its_key_allows() {
     let folder = Folder::new("endpoints");
     let key = libraft::generate_cluster_key().unwrap();

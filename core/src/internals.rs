@@ -4,6 +4,7 @@
 pub use crate::address::S3_SCHEME;
 pub use crate::api::canceller::CallLimits;
 pub use crate::api::control::{self, CallKind, ControlClient, Endpoints, Router};
+pub use crate::api::join::Join;
 pub use crate::api::scheduler::{Completer, Scheduler, SleepFuture};
 pub use crate::diagnostics::printable;
 pub use crate::machine::folder;

@@ -231,7 +231,8 @@ const char *role_name(int32_t role)
 
 const char *member_role_name(int32_t role)
 {
-    return role == LIBRAFT_MEMBER_VOTER     ? "voter"
-           : role == LIBRAFT_MEMBER_LEARNER ? "learner"
-                                            : "outgoing";
+    return role == LIBRAFT_MEMBER_VOTER      ? "voter"
+           : role == LIBRAFT_MEMBER_LEARNER  ? "learner"
+           : role == LIBRAFT_MEMBER_OUTGOING ? "outgoing"
+                                             : "witness";
 }

@@ -265,7 +265,7 @@ class Requests {
   }
 
   std::string members() {
-    static const char *const roles[] = {"voter", "learner", "outgoing"};
+    static const char *const roles[] = {"voter", "learner", "outgoing", "witness"};
     const std::vector<libraft::Member> all = group_.members().value();
     std::string text = "members " + std::to_string(all.size()) + "\n";
     for (const libraft::Member &member : all)

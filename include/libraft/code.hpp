@@ -214,6 +214,8 @@ enum class ProblemKind : std::int32_t {
   backup_overdue = LIBRAFT_PROBLEM_BACKUP_OVERDUE,
   /// A backup has entries that a recovery of the group has lost.
   backup_ahead = LIBRAFT_PROBLEM_BACKUP_AHEAD,
+  /// This witness keeps a growing log for a member that does not store it.
+  witness_log_grows = LIBRAFT_PROBLEM_WITNESS_LOG_GROWS,
   /// The replica is out of service.
   group_failed = LIBRAFT_PROBLEM_GROUP_FAILED,
   /// This replica was removed from the group.
@@ -246,6 +248,8 @@ enum class ProblemKind : std::int32_t {
   awaits_restore = LIBRAFT_PROBLEM_AWAITS_RESTORE,
   /// Another node still has a replica of an earlier formation, which has no leader.
   inactive_second_group = LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP,
+  /// This node has asked to join the group, so far in vain.
+  join_fails = LIBRAFT_PROBLEM_JOIN_FAILS,
   /// The group has no leader that this node knows.
   no_leader = LIBRAFT_PROBLEM_NO_LEADER,
   /// The leader commits nothing.
@@ -290,6 +294,8 @@ enum class ProblemKind : std::int32_t {
   catalog_full = LIBRAFT_PROBLEM_CATALOG_FULL,
   /// The catalog lists a group of which no node has a replica.
   no_replica = LIBRAFT_PROBLEM_NO_REPLICA,
+  /// Some groups have a majority of their voters in one zone, although that can be avoided.
+  zone_has_majority = LIBRAFT_PROBLEM_ZONE_HAS_MAJORITY,
   /// The store refuses writes that need more space.
   store_full = LIBRAFT_PROBLEM_STORE_FULL,
   /// The store refuses new idempotency keys.

@@ -92,6 +92,9 @@ struct NodeOptions {
   std::vector<Extension> extensions{};
   /// libraft_node_tuning in libraft.h lists the names.
   Tuning tuning{};
+  /// The name that nodes share if they may fail together. A catalog spreads the voters of each
+  /// group over the zones. By default, the host of the node's address.
+  std::string zone{};
 };
 
 /// One of the members that form a group.
@@ -137,6 +140,12 @@ struct GroupOptions {
   std::string backup_key{};
   /// At most one of each kind.
   std::vector<Extension> extensions{};
+  /// The addresses of some members, which need "clients_max". If this node is no member when the
+  /// group starts on it, it asks them to add it, even if it was removed. See also "join_voters".
+  std::vector<std::string> join{};
+  /// The client key for `join`, with the role admin, or the path of a file that has it. By default,
+  /// one is derived from the cluster key.
+  std::string join_key{};
 };
 
 namespace detail {
@@ -176,6 +185,7 @@ struct RawNodeOptions {
     raw.snapshot_storage = options.snapshot_storage.handle();
     lend(extensions, raw.extensions, raw.extensions_count);
     raw.tuning = tuning.c_str();
+    raw.zone = or_null(options.zone);
   }
   RawNodeOptions(const RawNodeOptions &) = delete;
 
@@ -202,12 +212,16 @@ struct RawGroupOptions {
     raw.tuning = tuning.c_str();
     raw.backup_key = or_null(options.backup_key);
     lend(extensions, raw.extensions, raw.extensions_count);
+    for (const std::string &address : options.join) join += address + ",";
+    raw.join = or_null(join);
+    raw.join_key = or_null(options.join_key);
   }
   RawGroupOptions(const RawGroupOptions &) = delete;
 
   std::vector<libraft_initial_member> members;
   std::vector<libraft_extension *> extensions;
   std::string tuning;
+  std::string join;
   libraft_group_options raw = sized<libraft_group_options>();
 };
 

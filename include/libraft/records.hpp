@@ -33,6 +33,8 @@ enum class MemberRole : std::int32_t {
   learner = LIBRAFT_MEMBER_LEARNER,
   /// Still votes. The membership change in progress demotes or removes it.
   outgoing = LIBRAFT_MEMBER_OUTGOING,
+  /// Experimental: votes and keeps the log, but has no state machine. See `witness`.
+  witness = 3,
 };
 
 /// How a problem affects its node. A node with any problem is not healthy.

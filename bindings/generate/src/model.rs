@@ -158,6 +158,17 @@ pub struct Variant {
     pub fields: Vec<Field>,
 }
 
+impl Enum {
+    /// The header that has the constant of a variant.
+    pub fn part_of(&self, variant: &Variant) -> Part {
+        if variant.text.starts_with("Experimental:") {
+            Part::Experimental
+        } else {
+            self.part
+        }
+    }
+}
+
 /// A variant of the core's `ErrorKind`. It becomes an exception class.
 pub struct ErrorKind {
     /// In CamelCase, without a suffix: `NotLeader`.

@@ -28,6 +28,10 @@ pub trait Spelling {
 }
 
 impl Text {
+    pub fn starts_with(&self, word: &str) -> bool {
+        matches!(self.0.first(), Some(Piece::Plain(text)) if text.starts_with(word))
+    }
+
     pub fn parse(comment: &str) -> Text {
         let piece = |(position, part): (usize, &str)| match part.strip_prefix("Code::") {
             _ if position % 2 == 0 => Piece::Plain(without_link(part).to_string()),

@@ -20,8 +20,9 @@ pub fn rebalance(MoveArguments { target, concurrency }: &MoveArguments) -> CliRe
     let catalog = CatalogClient::connect(&target.via)?;
     let moved = carry_out(&catalog, catalog.availabilities()?, *concurrency)?;
     let groups = catalog.list()?;
-    let mut rows = vec![["NODE", "REPLICAS", "STATE"].map(str::to_string).to_vec()];
+    let mut rows = vec![["NODE", "REPLICAS", "STATE", "ZONE"].map(str::to_string).to_vec()];
     let mut nodes = Vec::new();
+    let mut zones = catalog.zones()?.0;
     for (node_id, availability) in catalog.availabilities()? {
         let replicas = groups.iter().filter(|group| is_on(group, node_id)).count();
         let state = match availability {
@@ -29,8 +30,11 @@ pub fn rebalance(MoveArguments { target, concurrency }: &MoveArguments) -> CliRe
             Availability::Away => "away",
             Availability::Retiring => "retiring",
         };
-        rows.push(vec![node_id.to_string(), replicas.to_string(), state.to_string()]);
-        nodes.push(json!({ "node_id": node_id, "replicas": replicas, "state": state }));
+        let zone = zones.remove(&node_id).unwrap_or_default();
+        rows.push(vec![node_id.to_string(), replicas.to_string(), state.to_string(), zone.clone()]);
+        nodes.push(
+            json!({ "node_id": node_id, "replicas": replicas, "state": state, "zone": zone }),
+        );
     }
     if target.json {
         println!("{}", json!({ "moved": moved, "nodes": nodes }));
@@ -87,7 +91,7 @@ fn carry_out(
     concurrency: u8,
 ) -> CliResult<usize> {
     let mut groups = catalog.list()?;
-    let plan = PlacementPlanner::moves(availabilities.clone(), &groups);
+    let plan = PlacementPlanner::moves(availabilities.clone(), catalog.zones()?, &groups);
     let moves_of = |group: &CatalogGroup| plan.get(&group.group_id).map_or(&[][..], Vec::as_slice);
     let stranded = |group: &CatalogGroup| {
         let is_retiring = |node: &u64| availabilities.get(node) == Some(&Availability::Retiring);
@@ -142,7 +146,11 @@ fn leave(target: &NodeTarget, catalog: &CatalogClient, node_id: u64) -> CliResul
     nodes.retain(|node, it| {
         *it == Availability::Available && member(&own, *node).is_some() && !votes(&own, *node)
     });
-    let successor = if votes(&own, node_id) { nodes.into_keys().next() } else { None };
+    let zones = catalog.zones()?;
+    let voters = zones.0.keys().copied().filter(|node| *node != node_id && votes(&own, *node));
+    let voters = Vec::from_iter(voters);
+    let best = nodes.into_keys().min_by_key(|node| zones.count_with(&voters, *node));
+    let successor = if votes(&own, node_id) { best } else { None };
     let steps = successor.map(Change::promote).into_iter().chain([Change::remove(node_id)]);
     submit(&target.via, catalog_id, &Vec::from_iter(steps))?;
     match successor {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use libraft::catalog::{
-    Availability, BackupSelection, CatalogGroup, CatalogRequest, RestoreAction, HANDLER_NAME,
+    Availability, BackupSelection, CatalogGroup, CatalogRequest, RestoreAction, Zones, HANDLER_NAME,
 };
 use libraft::internals::ControlClient;
 use libraft::Code;
@@ -50,6 +50,14 @@ impl CatalogClient {
         let answer =
             self.client.call(&CatalogRequest::Availabilities.encode()).wait().map_err(NodeError)?;
         Ok(CatalogRequest::decode_availabilities(&answer)?)
+    }
+
+    /// A node of 1.0.0-rc.1 knows none.
+    pub fn zones(&self) -> CliResult<Zones> {
+        match self.client.call(&CatalogRequest::Zones.encode()).wait() {
+            Err(error) if error.code == Code::NewerFormat => Ok(Zones::default()),
+            answer => Ok(CatalogRequest::decode_zones(&answer.map_err(NodeError)?)?),
+        }
     }
 
     pub fn list(&self) -> CliResult<Vec<CatalogGroup>> {

@@ -104,6 +104,7 @@ pub struct Cluster {
     archive: Option<Arc<Bucket>>,
     /// For the nodes that are opened from now on.
     pub snapshot_storage: Option<Arc<dyn Storage>>,
+    pub zones: BTreeMap<u64, String>,
     /// For the catalogs and groups that are started from now on.
     pub backup_to: Option<Arc<dyn Storage>>,
 }
@@ -125,6 +126,7 @@ impl Cluster {
             voters: [1, 2, 3],
             archive: None,
             snapshot_storage: None,
+            zones: BTreeMap::new(),
             backup_to: None,
         }
     }
@@ -189,6 +191,7 @@ impl Cluster {
             listen_address: self.address(node_id),
             cluster_key: self.key.clone(),
             election_ticks: 20,
+            zone: self.zones.get(&node_id).cloned().unwrap_or_default(),
             snapshot_storage: self.snapshot_storage.clone(),
             ..NodeOptions::new(self.name, node_id, self.directory(node_id))
         });

@@ -101,3 +101,31 @@ fn the_retirement_of_a_lost_node_is_finished_by_repeating_it() {
     assert_eq!(counts(&cluster), [1, 1, 1, 0, 0]);
     assert_eq!(cluster.read(3, 7), "hello");
 }
+
+#[test]
+fn each_group_gets_one_voter_in_each_zone_and_health_names_those_that_do_not() {
+    let mut cluster = Cluster::new("zones");
+    cluster.zones = (1..).zip(["a", "a", "b", "b", "c"].map(String::from)).collect();
+    let cluster = Cluster::start_catalog(cluster, 5);
+    eventually(|| match cluster.run(1, "rebalance").1 {
+        table if table.matches("available").count() == 5 => Ok(()),
+        table => Err(table),
+    });
+    let zones = |group_id| {
+        let voters = cluster.members(5, group_id).0;
+        let mut zones = Vec::from_iter(voters.iter().map(|node| cluster.zones[node].as_str()));
+        zones.sort_unstable();
+        zones.concat()
+    };
+    cluster.raftctl(1, "create 10");
+    cluster.raftctl(1, "create 11 1 2 5");
+    cluster.until(3, "health", "in a: group 11");
+    assert_eq!(cluster.json(4, "rebalance")["moved"], 1);
+    cluster.until_healthy(3);
+    cluster.raftctl(1, "retire 4");
+    for group_id in [10, 11] {
+        eventually(|| {
+            Some(zones(group_id)).filter(|it| it == "abc").ok_or_else(|| zones(group_id))
+        });
+    }
+}

@@ -328,7 +328,7 @@ impl Client {
     }
 
     /// A call that is repeated only after it was rejected.
-    fn call(
+    pub(super) fn call(
         &self,
         group_id: GroupId,
         formation: Option<Uuid>,

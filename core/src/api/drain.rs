@@ -17,7 +17,12 @@ pub(super) fn drain(node: Arc<NodeHandle>, timeout: Duration) -> Pending<'static
         node.command(LoopCommand::Drain { is_drained: true })?;
         let begun = scheduler.now();
         let is_led = |group: &Arc<GroupHandle>| {
-            let voters = || group.members().into_iter().filter(|it| it.role == MemberRole::Voter);
+            let voters = || {
+                group
+                    .members()
+                    .into_iter()
+                    .filter(|it| matches!(it.role, MemberRole::Voter | MemberRole::Witness))
+            };
             let leader = group.status().leader;
             leader.is_some_and(|it| it.node_id == node.identity().node_id) && voters().count() > 1
         };

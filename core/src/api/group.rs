@@ -1,6 +1,7 @@
 //! A group on a node: propose entries, read, change the membership.
 
 use std::iter::once;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ use crate::types::storage::Storage;
 /// `Closed`, `Stopped`, `Forked` or the group's failure if the group is out of service.
 #[derive(Clone)]
 pub struct Group {
-    node: Arc<NodeHandle>,
+    pub(super) node: Arc<NodeHandle>,
     pub(super) handle: Arc<GroupHandle>,
 }
 
@@ -81,7 +82,27 @@ impl Group {
     ///
     /// **Errors**: `Timeout`; the failure of the group, if it could not start.
     pub fn wait_ready(&self, timeout: Duration) -> Pending<'_, ()> {
-        self.read_index().map(|read| read.map(drop)).timeout(timeout)
+        if self.is_joining() {
+            let group = self.clone();
+            let waiting = Pending::with_limits(move |limits| {
+                let timeout = limits.timeout().unwrap_or(timeout);
+                group.scheduler().spawn(limits.unless_ended(group.wait_until_joined(timeout)))
+            });
+            return waiting.without_effect();
+        }
+        self.catch_up().timeout(timeout)
+    }
+
+    /// A read that a witness makes too, since it promises no state.
+    pub(super) fn catch_up(&self) -> Pending<'_, ()> {
+        let read =
+            Pending::timed(move |limits, callback| self.submit_read(limits.timeout, callback));
+        read.completing_on(self.timers()).without_effect().map(|read| read.map(drop))
+    }
+
+    /// Whether the node asks to be added. If it was removed, that is about to pass.
+    pub(super) fn is_joining(&self) -> bool {
+        self.handle.is_joining.load(Ordering::Relaxed)
     }
 
     /// Proposes one entry. Any member may propose: a follower forwards the proposal to the leader.
@@ -179,6 +200,7 @@ impl Group {
     /// completion has the index up to which the replica has applied the log.
     pub fn read_index(&self) -> Pending<'_, Completion> {
         let read = Pending::inline(self, &[], &[], |group, _, _, timeout, callback| {
+            group.check_not_witness()?;
             group.submit_read(timeout, callback)
         });
         read.without_effect()
@@ -282,6 +304,15 @@ impl Group {
         })
     }
 
+    /// Gives a learner a vote, unless the group has `voters_max` voters by then.
+    pub(super) fn promote_up_to(&self, step: Change, voters_max: u64) -> Pending<'_, Completion> {
+        let change = Pending::timed(move |limits, callback| {
+            let request = self.change_request(vec![step], &limits)?;
+            self.submit_change(ChangeRequest { voters_max: Some(voters_max), ..request }, callback)
+        });
+        change.completing_on(self.timers())
+    }
+
     fn change_request(&self, steps: Vec<Change>, limits: &CallLimits) -> Result<ChangeRequest> {
         if steps.is_empty() {
             return Err(Error::rejected(Code::InvalidArgument, "the membership change is empty"));
@@ -326,9 +357,12 @@ impl Group {
     /// then still succeed.
     pub fn take_snapshot(&self) -> Pending<'_, Completion> {
         let event = |completion| ReplicaEvent::TakeSnapshot { completion };
-        Pending::new(move |callback| self.submit_event(callback, event))
-            .completing_on(self.timers())
-            .waiting_for(self.reason("the snapshot is not saved yet"))
+        Pending::new(move |callback| {
+            self.check_not_witness()?;
+            self.submit_event(callback, event)
+        })
+        .completing_on(self.timers())
+        .waiting_for(self.reason("the snapshot is not saved yet"))
     }
 
     /// Backs up the state of this replica to `archive` while the group runs, and completes when the
@@ -343,6 +377,7 @@ impl Group {
     /// harm the group, and the next one resumes from what the archive has.
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
         Pending::new(move |Callback { deliver, .. }| {
+            self.check_not_witness()?;
             let node = self.node.clone();
             let handle = self.handle.clone();
             let back_up =
@@ -612,10 +647,23 @@ impl Group {
                 "a proposal needs at least one byte: the library's own entries are the empty ones",
             ));
         }
-        self.check_size("proposal", data)
+        self.check_payload("proposal", data)
     }
 
-    pub(super) fn check_size(&self, what: &str, data: &[u8]) -> Result<()> {
+    fn check_not_witness(&self) -> Result<()> {
+        if !self.handle.options.witness {
+            return Ok(());
+        }
+        let group_id = self.group_id();
+        let message = format!(
+            "this node is a witness of group {group_id}, and has no state: ask a full member"
+        );
+        Err(Error::rejected(Code::Unsupported, message))
+    }
+
+    /// Checks a proposal or a query.
+    pub(super) fn check_payload(&self, what: &str, data: &[u8]) -> Result<()> {
+        self.check_not_witness()?;
         let max = self.handle.options.proposal_bytes_max;
         if data.len() as u64 > max {
             return Err(Error::rejected(

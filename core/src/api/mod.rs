@@ -7,6 +7,7 @@ pub mod control;
 mod drain;
 pub mod events;
 pub mod group;
+pub mod join;
 mod keyed;
 pub mod node;
 pub mod pending;

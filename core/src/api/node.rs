@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::api::client::Client;
-use crate::api::control;
+use crate::api::control::{self, Tcp};
 use crate::api::drain::drain;
 use crate::api::group::Group;
+use crate::api::join::Join;
 use crate::api::pending::{Pending, WaitMode};
 use crate::api::scheduler::Scheduler;
 use crate::diagnostics::metrics::Metric;
@@ -122,8 +123,18 @@ impl Node {
         }
         // If the catalog cannot tell yet, the replica waits for it.
         handle.may_form(&options)?;
-        let group = handle.start_group(options, None, machine.into())?;
-        Ok(Group::new(handle.clone(), group))
+        let join = (!options.join.is_empty()).then(|| Join::new(self, &options)).transpose()?;
+        let group = Group::new(handle.clone(), handle.start_group(options, None, machine.into())?);
+        if let Some(join) = join {
+            join.start(&group, Box::new(Tcp));
+        }
+        Ok(group)
+    }
+
+    /// Experimental: like [`Node::start_group`] with the option `witness`, for a program that has
+    /// no state machine to pass.
+    pub fn start_witness(&self, options: GroupOptions) -> Result<Group> {
+        self.start_group(GroupOptions { witness: true, ..options }, Machine::absent())
     }
 
     /// The group with this id, if it runs on this node.

@@ -71,7 +71,7 @@ impl Group {
         after: Option<QueryPosition>,
         timeout: Duration,
     ) -> Result<QueryAnswer> {
-        self.check_size("query", &data)?;
+        self.check_payload("query", &data)?;
         self.check_in_service()?;
         self.timers().start()?;
         let scheduler = self.scheduler();
@@ -90,7 +90,7 @@ impl Group {
 
     /// The query of a client. That keeps the time itself, and repeats a read that has timed out.
     pub(super) async fn serve_query(self, data: Bytes, timeout: Duration) -> Result<QueryAnswer> {
-        self.check_size("query", &data)?;
+        self.check_payload("query", &data)?;
         self.begin_query(data, timeout.min(self.default_timeout())).await?.await
     }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::due::DueQueue;
 use super::machine::{entry_of, outcome_of, AppliedCatalog};
-use super::planner::{Availability, PlacementPlanner};
+use super::planner::{Availability, PlacementPlanner, Zones};
 use super::state::{CatalogCommand, GroupRecord};
 use super::transit::{ReplicasInTransit, TRANSIT_LENGTH_MAX};
 use crate::api::control::Surveyor;
@@ -18,7 +18,7 @@ use crate::runtime::{HealthReport, NodeHandle};
 use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{generation_of, Generation, Lineage, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, MemberRole, Metric, NodeId, Problem,
+    Change, ChangeKind, Code, Error, Group, GroupId, Member, MemberRole, Metric, NodeId, Problem,
     ProblemKind, Result, Scheduler, Storage, Uuid,
 };
 
@@ -190,6 +190,15 @@ impl Agent {
         self.group.members()?.iter().map(|it| Ok((it.node_id, availability(it.node_id)?))).collect()
     }
 
+    /// A node is available only once it was heard, and with that its `zone`.
+    pub fn zones(&self) -> Zones {
+        let zone = |member: Member| {
+            let host = || member.address.rsplit_once(':').unwrap_or_default().0.to_string();
+            (member.node_id, self.node.zone_of(member.node_id).unwrap_or_else(host))
+        };
+        Zones(self.group.members().unwrap_or_default().into_iter().map(zone).collect())
+    }
+
     /// It also counts what is `chosen`, or concurrent calls would all take the same nodes.
     pub fn planner(
         &self,
@@ -201,6 +210,7 @@ impl Agent {
         let chosen = work.chosen.iter().filter(|(id, _)| state.record(**id).is_none());
         PlacementPlanner::new(
             availabilities,
+            self.zones(),
             recorded.chain(chosen.flat_map(|(_, nodes)| nodes).copied()),
         )
     }
@@ -355,6 +365,7 @@ impl Agent {
         problems.extend(self.lost_groups());
         problems.extend(self.groups_without_replica());
         problems.extend(self.ids_in_use());
+        problems.extend(self.crowded_zones());
         // The groups of the archive may still serve under a second catalog.
         let is_only_catalog = self.node.second_catalog().is_none();
         let work = self.work.lock();
@@ -378,6 +389,31 @@ impl Agent {
         let state = self.applied.state();
         let lost = state.records().filter(|(_, record)| record.is_lost());
         Some(ProblemKind::GroupsLost.with(first_of(lost.map(|(group_id, _)| group_id))?))
+    }
+
+    fn crowded_zones(&self) -> Option<Problem> {
+        self.caught_up.is_set().then_some(())?;
+        let zones = self.zones();
+        let mut available = self.availabilities().ok()?;
+        available.retain(|_, it| *it == Availability::Available);
+        let available = Vec::from_iter(available.into_keys());
+        // Thousands of groups have few different sets of members.
+        let mut verdicts = BTreeMap::new();
+        let mut crowded = BTreeMap::<&str, Vec<GroupId>>::new();
+        for (group_id, record) in self.applied.state().records() {
+            let members = Vec::from_iter(record.members.iter().map(|site| site.node_id));
+            let verdict = verdicts
+                .entry(members)
+                .or_insert_with_key(|members| zones.with_avoidable_majority(members, &available));
+            if let Some(zone) = verdict {
+                crowded.entry(zone).or_default().push(group_id);
+            }
+        }
+        let (zone, groups) = crowded.pop_first()?;
+        Some(
+            ProblemKind::ZoneHasMajority
+                .with(format!("in {zone}: {}", first_of(groups.into_iter())?)),
+        )
     }
 
     fn groups_without_replica(&self) -> Option<Problem> {

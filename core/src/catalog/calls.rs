@@ -9,7 +9,7 @@ use super::agent::{Agent, WaitCondition};
 use super::creation::CreationIntent;
 use super::group::{checked, CatalogGroup, GroupSpec};
 use super::placement::is_loading;
-use super::planner::Availability;
+use super::planner::{Availability, Zones};
 use super::restore::{BackupSelection, RestoreAction};
 use super::state::{CatalogCommand, GroupRecord, PlacementProgress};
 use crate::store::command::{decode, encode};
@@ -58,6 +58,8 @@ pub enum CatalogRequest {
         node_id: NodeId,
         is_retiring: bool,
     },
+    /// It has another answer: see [`CatalogRequest::decode_zones`].
+    Zones,
 }
 
 impl CatalogRequest {
@@ -85,6 +87,10 @@ impl CatalogRequest {
     pub fn decode_own(answer: &[u8]) -> Result<(GroupId, usize)> {
         decode(answer).ok_or_else(other_version)
     }
+
+    pub fn decode_zones(answer: &[u8]) -> Result<Zones> {
+        decode(answer).ok_or_else(other_version)
+    }
 }
 
 fn other_version() -> Error {
@@ -104,6 +110,7 @@ impl Agent {
                 | CatalogRequest::List
                 | CatalogRequest::ListEvicted
                 | CatalogRequest::Availabilities
+                | CatalogRequest::Zones
         ) {
             role.check(ClientRole::Admin)?;
         }
@@ -131,6 +138,7 @@ impl Agent {
                 vec![self.probe(group_id, node_id).await?]
             }
             CatalogRequest::Own => return Ok(encode(&(self.group.group_id(), self.counts().2))),
+            CatalogRequest::Zones => return Ok(encode(&self.zones())),
             CatalogRequest::Availabilities => {
                 self.read().await?;
                 return Ok(encode(&self.availabilities()?));

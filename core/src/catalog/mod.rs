@@ -84,7 +84,7 @@ pub use group::{
 pub use handle::Catalog;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
-pub use planner::{Availability, PlacementPlanner};
+pub use planner::{Availability, PlacementPlanner, Zones};
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use restore::{BackupSelection, RestoreAction};

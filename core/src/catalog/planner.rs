@@ -1,4 +1,5 @@
-//! Decides which nodes have the replicas. It only counts them, and knows no sizes, loads or racks.
+//! Decides which nodes have the replicas. It spreads each group over the zones, and then evens
+//! out the numbers of replicas. It knows no sizes or loads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +18,39 @@ pub enum Availability {
     Retiring,
 }
 
+/// The zone of each node. One that is missing has a zone of its own.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Zones(pub BTreeMap<NodeId, String>);
+
+impl Zones {
+    /// How many of `members` are in the zone of `node`.
+    pub fn count_with(&self, members: &[NodeId], node: NodeId) -> usize {
+        let zone = self.0.get(&node);
+        members.iter().filter(|it| **it == node || zone.is_some() && self.0.get(it) == zone).count()
+    }
+
+    /// A zone with a majority of `members`, if the `available` nodes allow a layout without one.
+    pub fn with_avoidable_majority(
+        &self,
+        members: &[NodeId],
+        available: &[NodeId],
+    ) -> Option<&str> {
+        let minority = members.len() / 2;
+        let crowded = members.iter().find(|it| self.count_with(members, **it) > minority)?;
+        let mut nodes = Vec::new();
+        for &node in members.iter().chain(available) {
+            if !nodes.contains(&node) && self.count_with(&nodes, node) < minority {
+                nodes.push(node);
+            }
+        }
+        (nodes.len() >= members.len()).then(|| self.0.get(crowded)).flatten().map(String::as_str)
+    }
+}
+
 /// The nodes of a catalog, and how many replicas each has or is to get.
 pub struct PlacementPlanner {
     availabilities: BTreeMap<NodeId, Availability>,
+    zones: Zones,
     counts: BTreeMap<NodeId, usize>,
 }
 
@@ -30,21 +61,28 @@ impl PlacementPlanner {
     /// `replicas` has the node of each replica.
     pub fn new(
         availabilities: BTreeMap<NodeId, Availability>,
+        zones: Zones,
         replicas: impl IntoIterator<Item = NodeId>,
     ) -> PlacementPlanner {
         let mut counts = BTreeMap::from_iter(availabilities.keys().map(|node| (*node, 0)));
         for node in replicas {
             *counts.entry(node).or_default() += 1;
         }
-        PlacementPlanner { availabilities, counts }
+        PlacementPlanner { availabilities, zones, counts }
     }
 
-    /// The members of a new group: the available nodes with the fewest replicas. Nodes that are
-    /// away only fill the places that would stay empty. With too few nodes, it returns fewer.
+    /// The members of a new group: available nodes in as many zones as there are, and of those the
+    /// ones with the fewest replicas. Nodes that are away only fill the places that would stay
+    /// empty. With too few nodes, it returns fewer.
     pub fn choose(&mut self, voters: usize) -> Vec<NodeId> {
-        let mut nodes =
-            [self.ranked(Availability::Available), self.ranked(Availability::Away)].concat();
-        nodes.truncate(voters);
+        let mut nodes = Vec::new();
+        while nodes.len() < voters {
+            let available = self.target(&nodes, Availability::Available);
+            let Some(next) = available.or_else(|| self.target(&nodes, Availability::Away)) else {
+                break;
+            };
+            nodes.push(next);
+        }
         for node in nodes.iter() {
             *self.counts.entry(*node).or_default() += 1;
         }
@@ -52,20 +90,27 @@ impl PlacementPlanner {
         nodes
     }
 
-    /// The fewest moves, each from a node and to one, that empty the retiring nodes and bring the
-    /// available ones within one replica of each other. A replica stays on a retiring node if all
-    /// available ones have its group.
+    /// The moves, each from a node and to one, that empty the retiring nodes, spread each group
+    /// over the zones, and bring the available nodes as close to the same number of replicas as
+    /// that allows. A replica stays on a retiring node if all available ones have its group.
     #[cfg_attr(not(feature = "internals"), allow(dead_code))] // Only `raftctl` calls it.
     pub fn moves(
         availabilities: BTreeMap<NodeId, Availability>,
+        zones: Zones,
         groups: &[CatalogGroup],
     ) -> BTreeMap<GroupId, Vec<(NodeId, NodeId)>> {
         let mut members = Vec::from_iter(groups.iter().map(|group| group.members.clone()));
-        let mut planner = PlacementPlanner::new(availabilities, members.concat());
+        let mut planner = PlacementPlanner::new(availabilities, zones, members.concat());
         // These replicas move anyway, so another target costs nothing.
         let mut offers = planner.evacuate(&mut members);
+        let movable = Vec::from_iter((0..groups.len()).filter(|it| planner.can_move(&groups[*it])));
+        for &position in &movable {
+            while let Some(to) = planner.spread(&mut members[position]) {
+                offers.entry(to).or_default().insert(position);
+            }
+        }
         while planner.shift(&mut members, &mut offers) {}
-        for (position, _) in groups.iter().enumerate().filter(|(_, it)| planner.can_move(it)) {
+        for position in movable {
             for node in &members[position] {
                 offers.entry(*node).or_default().insert(position);
             }
@@ -80,21 +125,48 @@ impl PlacementPlanner {
         moves.filter(|(_, moves)| !moves.is_empty()).collect()
     }
 
-    /// Gives each replica of a retiring node to the emptiest node that lacks its group.
+    /// Gives each replica of a retiring node to the best node that lacks its group.
     fn evacuate(&mut self, groups: &mut [Vec<NodeId>]) -> MovableReplicas {
         let mut moved = MovableReplicas::new();
         for from in self.ranked(Availability::Retiring) {
             for (position, members) in groups.iter_mut().enumerate() {
-                let mut targets = self.ranked(Availability::Available).into_iter();
-                if let Some(to) =
-                    targets.find(|to| members.contains(&from) && !members.contains(to))
-                {
+                let staying = Vec::from_iter(members.iter().copied().filter(|it| *it != from));
+                if staying.len() == members.len() {
+                    continue;
+                }
+                if let Some(to) = self.target(&staying, Availability::Available) {
                     self.pass(members, from, to);
                     moved.entry(to).or_default().insert(position);
                 }
             }
         }
         moved
+    }
+
+    /// Passes a replica to a zone that has at least two fewer of its group. Returns the taker.
+    fn spread(&mut self, members: &mut Vec<NodeId>) -> Option<NodeId> {
+        let to = self.target(members, Availability::Available)?;
+        let givers = self.ranked(Availability::Available).into_iter();
+        let crowd = |node: NodeId| self.zones.count_with(members, node);
+        let from = givers.filter(|it| members.contains(it)).max_by_key(|it| crowd(*it))?;
+        if crowd(from) < crowd(to) + 2 {
+            return None;
+        }
+        self.pass(members, from, to);
+        Some(to)
+    }
+
+    /// The emptiest node beside `members`, in a zone that has the fewest of them.
+    fn target(&self, members: &[NodeId], availability: Availability) -> Option<NodeId> {
+        let others = self.ranked(availability).into_iter().filter(|it| !members.contains(it));
+        others.min_by_key(|it| self.zones.count_with(members, *it))
+    }
+
+    /// Whether a replica can pass between two nodes, and leave its group as well spread.
+    fn may_pass(&self, members: &[NodeId], from: NodeId, to: NodeId) -> bool {
+        let staying = Vec::from_iter(members.iter().copied().filter(|it| *it != from));
+        !members.contains(&to)
+            && self.zones.count_with(&staying, to) <= self.zones.count_with(&staying, from)
     }
 
     /// Passes a replica from the fullest node that can give one to the emptiest that can take it,
@@ -104,7 +176,7 @@ impl PlacementPlanner {
         let nodes = self.ranked(Availability::Available);
         for &giver in nodes.iter().rev() {
             // Breadth first: each node that is reached, with the steps that lead to it.
-            let mut paths = vec![(giver, Vec::new())];
+            let mut paths = vec![(giver, Vec::<(usize, NodeId, NodeId)>::new())];
             let mut next = 0;
             while let Some((from, path)) = paths.get(next).cloned() {
                 for &to in &nodes {
@@ -112,7 +184,10 @@ impl PlacementPlanner {
                         continue;
                     }
                     let mut offered = offers.get(&from).into_iter().flatten();
-                    if let Some(&position) = offered.find(|it| !groups[**it].contains(&to)) {
+                    let is_unused = |position| path.iter().all(|(used, _, _)| *used != position);
+                    let suits =
+                        |it: &&usize| is_unused(**it) && self.may_pass(&groups[**it], from, to);
+                    if let Some(&position) = offered.find(suits) {
                         paths.push((to, [&path[..], &[(position, from, to)]].concat()));
                     }
                 }
@@ -179,7 +254,7 @@ mod tests {
     #[test]
     fn a_new_group_gets_the_emptiest_nodes_and_one_that_is_away_only_for_lack_of_others() {
         let availabilities = nodes(&[Available, Away, Available, Retiring, Available]);
-        let mut planner = PlacementPlanner::new(availabilities, [1, 1, 3]);
+        let mut planner = PlacementPlanner::new(availabilities, Zones::default(), [1, 1, 3]);
         assert_eq!(planner.choose(2), [3, 5]);
         assert_eq!(planner.choose(1), [5]);
         assert_eq!(planner.choose(3), [1, 3, 5]);
@@ -190,15 +265,76 @@ mod tests {
     fn nodes_that_are_away_and_groups_that_would_wait_are_left_alone() {
         let mut all = groups(&[&[1, 2], &[1], &[2], &[2], &[1]]);
         all[1].settled = false;
-        let moves = PlacementPlanner::moves(nodes(&[Available, Away, Available, Away]), &all);
+        let moves = PlacementPlanner::moves(
+            nodes(&[Available, Away, Available, Away]),
+            Zones::default(),
+            &all,
+        );
         assert_eq!(moves, BTreeMap::from([(4, vec![(1, 3)])]));
     }
 
     #[test]
     fn a_replica_that_no_node_can_take_stays() {
-        let moves =
-            PlacementPlanner::moves(nodes(&[Retiring, Available, Away]), &groups(&[&[1, 2], &[1]]));
+        let moves = PlacementPlanner::moves(
+            nodes(&[Retiring, Available, Away]),
+            Zones::default(),
+            &groups(&[&[1, 2], &[1]]),
+        );
         assert_eq!(moves, BTreeMap::from([(1, vec![(1, 2)])]));
+    }
+
+    /// One letter for each node.
+    fn zones(letters: &str) -> Zones {
+        Zones((1..).zip(letters.chars().map(String::from)).collect())
+    }
+
+    #[test]
+    fn new_groups_get_one_voter_in_each_zone_and_fill_the_nodes_of_a_zone_evenly() {
+        let mut planner = PlacementPlanner::new(nodes(&[Available; 6]), zones("aaabbc"), []);
+        let chosen = [(); 3].map(|()| planner.choose(3));
+        assert_eq!(chosen, [[1, 4, 6], [2, 5, 6], [3, 4, 6]]);
+        assert_eq!(planner.choose(5), [1, 2, 4, 5, 6]);
+    }
+
+    #[test]
+    fn a_majority_is_reported_only_if_it_can_be_avoided() {
+        let all = [1, 2, 3, 4];
+        assert_eq!(zones("aabc").with_avoidable_majority(&[1, 2, 3], &all), Some("a"));
+        assert_eq!(zones("aabc").with_avoidable_majority(&[1, 2, 3], &[1, 2, 3]), None);
+        assert_eq!(zones("aabb").with_avoidable_majority(&[1, 2, 3], &all), None);
+        assert_eq!(zones("aabc").with_avoidable_majority(&[1, 3, 4], &all), None);
+        assert_eq!(zones("aabc").with_avoidable_majority(&[1], &all), None);
+    }
+
+    #[test]
+    fn moves_leave_every_small_layout_spread_and_a_second_run_has_nothing_to_do() {
+        let sets = (0..64_u32).filter(|set| set.count_ones() == 3);
+        let sets =
+            sets.map(|set| Vec::from_iter((1..=6).filter(|node| set >> (node - 1) & 1 == 1)));
+        let sets: Vec<Vec<NodeId>> = sets.collect();
+        for (letters, sixth) in [("aabbcc", Available), ("aaaabc", Available), ("aabbcc", Retiring)]
+        {
+            let mut availabilities = nodes(&[Available; 6]);
+            availabilities.insert(6, sixth);
+            let plan =
+                |all: &_| PlacementPlanner::moves(availabilities.clone(), zones(letters), all);
+            for layout in 0..sets.len().pow(3) {
+                let set = |place: u32| &sets[layout / sets.len().pow(place) % sets.len()][..];
+                let mut all = groups(&[set(0), set(1), set(2)]);
+                for (group, moves) in plan(&all[..]) {
+                    let members = &mut all[group as usize].members;
+                    members.retain(|node| moves.iter().all(|(from, _)| from != node));
+                    members.extend(moves.iter().map(|(_, to)| to));
+                }
+                for CatalogGroup { members, .. } in &all {
+                    let is_alone = |node: &NodeId| zones(letters).count_with(members, *node) == 1;
+                    let is_spread = members.len() == 3 && members.iter().all(is_alone);
+                    let has_left = sixth == Available || !members.contains(&6);
+                    assert!(is_spread && has_left, "{letters}, {layout}: {members:?}");
+                }
+                assert_eq!(plan(&all[..]), BTreeMap::new(), "{letters}, {layout}");
+            }
+        }
     }
 
     /// A set of the nodes 1 to 4 is four bits, and a layout is four such groups.
@@ -223,6 +359,7 @@ mod tests {
                 let all = groups(&members.each_ref().map(Vec::as_slice));
                 let moves = PlacementPlanner::moves(
                     nodes(&[Available, Available, Available, fourth]),
+                    Zones::default(),
                     &all,
                 );
                 let mut after = layout;

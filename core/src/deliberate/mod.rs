@@ -108,6 +108,8 @@ bugs! {
     LeadWhileSaving,
     /// A member whose state machine has failed never compacts its log.
     KeepTheLogOfAFailedMachine,
+    /// A witness drops entries that only its leader has.
+    ReleaseWhatOneServerHas,
     /// Every heartbeat response makes the leader resend all entries that a lagging member lacks.
     HeedEveryAnswer,
     /// The commit index of a heartbeat is trusted, even if it is beyond the end of the log.

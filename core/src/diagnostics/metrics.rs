@@ -241,7 +241,7 @@ fn snapshot_ages(text: &mut MetricsText, now_seconds: u64, groups: &[GroupOvervi
 
 fn group_metrics(text: &mut MetricsText, groups: &[GroupOverview<'_>]) {
     type Value = fn(&GroupOverview<'_>) -> u64;
-    let values: [(&str, &str, &str, Value); 14] = [
+    let values: [(&str, &str, &str, Value); 15] = [
         ("healthy", "gauge", "1 if the replica has no problem.", |g| u64::from(g.status.healthy)),
         ("leader", "gauge", "The node that leads the group; 0 if this node knows of none.", |g| {
             g.status.leader.as_ref().map_or(0, |leader| leader.node_id)
@@ -259,6 +259,12 @@ fn group_metrics(text: &mut MetricsText, groups: &[GroupOverview<'_>]) {
         ("term", "gauge", "The current term.", |g| g.status.term),
         ("first_index", "gauge", "The first entry in the log.", |g| g.status.first_index),
         ("last_index", "gauge", "The last entry in the log.", |g| g.status.last_index),
+        (
+            "log_entries",
+            "gauge",
+            "The entries in the log. On a witness, they grow while a full member is away.",
+            |g| (g.status.last_index + 1).saturating_sub(g.status.first_index.max(1)),
+        ),
         ("commit_index", "gauge", "The last committed entry.", |g| g.status.commit_index),
         ("applied_index", "gauge", "The last entry that the state machine has applied.", |g| {
             g.status.applied_index

@@ -224,7 +224,29 @@ pub(crate) enum ThreadPool {
     Reserved,
 }
 
+/// See [`Machine::absent`].
+struct AbsentMachine;
+
+impl StateMachine for AbsentMachine {
+    fn apply(&mut self, _: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        unreachable!("a witness applies nothing")
+    }
+
+    fn save_snapshot(&mut self, _: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        unreachable!("a witness takes no snapshots")
+    }
+
+    fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> {
+        unreachable!("a witness gets no snapshots")
+    }
+}
+
 impl Machine {
+    /// Fills the place of a state machine on a witness, which never calls it.
+    pub(crate) fn absent() -> Machine {
+        Machine::in_memory(AbsentMachine)
+    }
+
     /// A state machine in memory.
     pub fn in_memory<R: IntoEntryResult>(machine: impl StateMachine<R>) -> Machine {
         Machine::deferred(InMemory(PanicGuarded::new(machine), PhantomData))

@@ -132,6 +132,10 @@ pub struct NodeOptions {
     /// both forms, so you may change this at any start, node by node. What is already stored stays
     /// as it is. Backups are compressed without it.
     pub snapshot_compression: bool,
+    /// The name that nodes share if they may fail together, such as that of a rack or a data
+    /// centre. A catalog spreads the voters of each group over the zones. At most 64 bytes. By
+    /// default, it is the host of the node's address.
+    pub zone: String,
 }
 
 impl NodeOptions {
@@ -215,6 +219,7 @@ impl Default for NodeOptions {
             memory_bytes_max: 2 << 30,
             clients_max: 0,
             snapshot_compression: false,
+            zone: String::new(),
         }
     }
 }
@@ -367,6 +372,20 @@ pub struct GroupOptions {
     pub store_directory: Option<PathBuf>,
     /// How much of that file a store keeps in its own memory. The system caches the rest.
     pub store_cache_bytes: u64,
+    /// Experimental: this member is a witness, which votes and keeps the log. Its state machine is
+    /// never called, and it serves no proposals or reads. A group with a witness needs two full
+    /// voters. A member that has joined its group must be emptied before it changes this option.
+    pub witness: bool,
+    /// The addresses of some members, which need `clients_max`. If this node is no member when the
+    /// group starts on it, it asks them to add it, as an admin client. It does so even if it was
+    /// removed. It never forms a group in this way.
+    pub join: Vec<String>,
+    /// With `join`, the node becomes a voter if the group has fewer than this many. Otherwise it
+    /// stays a learner.
+    pub join_voters: u64,
+    /// The client key for `join`, with the role admin, or the path of a file that has it. By
+    /// default, one is derived from `cluster_key`.
+    pub join_key: String,
 }
 
 /// Keys must not appear in logs, so this shows only what identifies the group.
@@ -431,6 +450,10 @@ impl Default for GroupOptions {
             backup_key: String::new(),
             store_directory: None,
             store_cache_bytes: 16 << 20,
+            witness: false,
+            join: Vec::new(),
+            join_voters: 3,
+            join_key: String::new(),
         }
     }
 }
@@ -483,6 +506,7 @@ ranges!(GroupOptions {
     retained_backups: 0..=100_000,
     retained_backup_days: 0..=100_000,
     store_cache_bytes: 1 << 20..=1 << 40,
+    join_voters: 0..=64,
 });
 
 const ID_MAX: u64 = (1 << 62) - 1;
@@ -494,6 +518,10 @@ const YEAR_MS: u64 = 365 * DAY_MS;
 const MACHINE_VERSION_MAX: u64 = (1 << 32) - 1;
 /// The longest `member_text`: each membership change carries the texts of all members.
 pub(crate) const MEMBER_TEXT_BYTES_MAX: usize = 256;
+/// The longest `zone`: each heartbeat between two nodes carries it.
+pub(crate) const ZONE_BYTES_MAX: usize = 64;
+/// A witness sends entries only while it leads, and applies none.
+const WITNESS_CACHE_BYTES_MAX: u64 = 1 << 20;
 /// The maximum number of initial members of a group.
 const MEMBERS_MAX: usize = 64;
 /// However long the election timeout is, a silent connection is closed after this time.
@@ -535,6 +563,7 @@ impl NodeOptions {
         for (option, value) in [
             ("cluster", &*self.cluster),
             ("certificate_name", &self.certificate_name),
+            ("zone", &self.zone),
             ("directory", &self.directory.to_string_lossy()),
         ] {
             if contains_key(value) {
@@ -542,6 +571,11 @@ impl NodeOptions {
                     "`{option}` contains a key, which would not stay secret"
                 )));
             }
+        }
+        if self.zone.len() > ZONE_BYTES_MAX || self.zone.contains(char::is_control) {
+            return Err(invalid(format!(
+                "`zone` may have {ZONE_BYTES_MAX} bytes, and no control characters"
+            )));
         }
         if self.heartbeat_ticks >= self.election_ticks {
             return Err(invalid(format!(
@@ -635,7 +669,34 @@ impl GroupOptions {
             return Err(invalid("`member_text` has a NUL character, which ends a text in C"));
         }
         BackupKey::parse_list(&self.backup_key)?;
+        if self.witness && self.initial_members.len() == 1 {
+            return Err(invalid("a witness needs two full members among the `initial_members`"));
+        }
+        if !self.join.is_empty() && self.initial_members.len() == 1 {
+            return Err(invalid(
+                "`initial_members` names one node, whose group takes no others: omit it, or `join`",
+            ));
+        }
+        self.join.iter().try_for_each(|address| check_dialable(address))?;
         self.check_initial_members()
+    }
+
+    /// A witness may be given the options of the full members. It ignores those that concern a
+    /// state, and supports every version of the state machine.
+    pub(crate) fn for_its_kind(self) -> GroupOptions {
+        if !self.witness {
+            return self;
+        }
+        GroupOptions {
+            entry_cache_bytes: self.entry_cache_bytes.min(WITNESS_CACHE_BYTES_MAX),
+            proposal_bytes_max: PROPOSAL_BYTES_LIMIT,
+            restore_from: None,
+            backup_to: None,
+            store_directory: None,
+            state_comparison_interval_ms: 0,
+            machine_version: MACHINE_VERSION_MAX,
+            ..self
+        }
     }
 
     fn check_initial_members(&self) -> Result<()> {

@@ -59,6 +59,11 @@ impl<C> Context<C> {
         self.options.machine_kind == MachineKind::OnDisk
     }
 
+    /// See `members/witness.rs`.
+    pub fn is_witness(&self) -> bool {
+        self.options.group.witness
+    }
+
     pub fn record_meta(&mut self) {
         let record = self.meta_record();
         self.outbox.record(record);
@@ -72,6 +77,7 @@ impl<C> Context<C> {
     /// Adds what a recovery needs to rebuild the catalog.
     fn meta_record(&mut self) -> Record {
         self.meta.has_on_disk_machine = self.has_on_disk_machine();
+        self.meta.is_witness = self.is_witness();
         if let Some(charter) = &self.options.charter {
             self.meta.catalog = charter.catalog;
             self.meta.data = charter.data.clone();

@@ -60,6 +60,7 @@ pub fn examine<'a, C>(
         tracing::info!(group, "the group was forgotten on this node, which waits to be added");
         return Ok(LoggedGroup::Unformed(Unformed::Waiting));
     }
+    check_witness(cx)?;
     if cx.meta.awaits_successor() {
         succession::connect(cx, group)?;
         return Ok(LoggedGroup::Unformed(Unformed::Waiting));
@@ -88,6 +89,21 @@ fn check_kind<C>(cx: &Context<C>) -> Result<()> {
     let message = format!(
         "this member keeps the store of group {} {place}: start it {option} `store_directory`. To \
          change that, empty one member at a time while the others serve, or restore a backup",
+        cx.group_id()
+    );
+    Err(Error::rejected(Code::InvalidArgument, message))
+}
+
+/// The others count on the state of a full member, and the log of a witness continues none.
+fn check_witness<C>(cx: &Context<C>) -> Result<()> {
+    if cx.meta.is_witness == cx.is_witness() {
+        return Ok(());
+    }
+    let (kind, option) =
+        if cx.meta.is_witness { ("a witness", "with") } else { ("a full member", "without") };
+    let message = format!(
+        "this data directory is that of {kind} of group {}: start it {option} `witness`. To change \
+         its kind, start the node on an empty directory while the other members serve",
         cx.group_id()
     );
     Err(Error::rejected(Code::InvalidArgument, message))
@@ -275,6 +291,7 @@ impl<C> Starter<'_, C> {
         )?;
         cx.meta.enter_successor();
         cx.meta.raft_id = raft_id;
+        cx.meta.has_foreign_state = !cx.is_witness();
         machine.on_log_replaced(first, Some(cx.sync_meta()));
         log.reset(index, term);
         snapshots.on_log_replaced(cx, index);

@@ -189,7 +189,7 @@ impl InventoryReader<'_> {
             fitting.map(|it| (it.snapshot, (it.term, it.index))).next()
         });
         let is_missing = snapshot == Some(None);
-        let was_dropped = meta.released_index > 0 && has_released_log(group);
+        let was_dropped = meta.is_witness || meta.released_index > 0 && has_released_log(group);
         let has_state = held.has_log() && !was_dropped && !(is_missing && self.is_in_use);
         let is_readable_catalog = meta.catalog == group.group_id && has_state && !is_missing;
         let listing = match is_readable_catalog.then(|| self.listing(snapshot.flatten())) {

@@ -64,6 +64,8 @@ pub enum RecoveryAction {
         source: NodeId,
         last_entry: (Term, Index),
         may_keep_skipped: bool,
+        /// The survivors that have later entries but no state, such as a witness.
+        ahead: Vec<NodeId>,
         succession: Box<Succession>,
     },
     /// No survivor has its state.

@@ -374,6 +374,9 @@ fn recovered(holders: &SurvivingReplicas<'_>, succession: Succession) -> Decisio
     let last_entry = own.map_or((0, 0), |it| it.replica.last_entry);
     let may_keep_skipped = own.is_some_and(|it| it.replica.may_keep_skipped);
     let succession = Box::new(succession);
-    let action = RecoveryAction::Recovered { source, last_entry, may_keep_skipped, succession };
+    let ahead = holders.all.iter().filter(|it| it.replica.last_entry > last_entry);
+    let ahead = ahead.map(|it| it.directory.node_id).collect();
+    let action =
+        RecoveryAction::Recovered { source, last_entry, may_keep_skipped, ahead, succession };
     decision(holders, action, |it| it.directory.node_id != source)
 }

@@ -47,6 +47,11 @@ impl Plan {
             for (source, decisions) in by_node(&recovered, source_of) {
                 writeln!(f, "  From the log of node {source}: {}.", groups(&decisions))?;
             }
+            for (node_id, decisions) in by_node(&recovered, ahead_of_source) {
+                let groups = groups(&decisions);
+                writeln!(f, "  Node {node_id} has later writes but no state: {groups}.")?;
+                writeln!(f, "    They are lost too. The log of a witness cannot be continued.")?;
+            }
         }
         let skips = |it: &Decision| {
             matches!(it.action, RecoveryAction::Recovered { may_keep_skipped: true, .. })
@@ -134,6 +139,13 @@ impl Plan {
 fn source_of(decision: &Decision) -> &[NodeId] {
     match &decision.action {
         RecoveryAction::Recovered { source, .. } => std::slice::from_ref(source),
+        _ => &[],
+    }
+}
+
+fn ahead_of_source(decision: &Decision) -> &[NodeId] {
+    match &decision.action {
+        RecoveryAction::Recovered { ahead, .. } => ahead,
         _ => &[],
     }
 }

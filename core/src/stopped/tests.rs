@@ -170,6 +170,8 @@ fn the_source_has_a_state_the_newest_formation_and_the_highest_term_and_index() 
     assert_eq!(source(&long, &later), Some(2));
     assert_eq!(source(&long, &replica(2, &all, (2, 91))), Some(2));
     assert_eq!(source(&long, &stateless(&later)), Some(1));
+    let text = plan(&[with(long.clone()), with(stateless(&later))], &lost).unwrap().to_string();
+    assert!(text.contains("Node 2 has later writes but no state: group 7"), "{text}");
     assert_eq!(source(&stateless(&long), &stateless(&later)), None);
     let newer =
         StoredReplica { formation: SECOND, predecessors: vec![FIRST], ..replica(2, &all, (1, 5)) };
@@ -322,7 +324,7 @@ fn a_file_that_is_damaged_incomplete_or_of_another_kind_is_refused() {
     assert_eq!(Inventory::decode(&inventory.encode()).unwrap(), inventory);
     assert_eq!(Plan::decode(&text.replace('\n', "\r\n")).unwrap(), made);
     assert_eq!(Plan::decode(&inventory.encode()).unwrap_err().code, Code::InvalidArgument);
-    assert_eq!(Plan::decode(&text.replacen(" 1", " 2", 1)).unwrap_err().code, Code::NewerFormat);
+    assert_eq!(Plan::decode(&text.replacen(" 2", " 3", 1)).unwrap_err().code, Code::NewerFormat);
     for position in text.find('\n').unwrap() + 1..text.trim_end().len() {
         let before = &text[..position];
         let after = &text[position + 1..];

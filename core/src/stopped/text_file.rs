@@ -10,7 +10,7 @@ use crate::store::command;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
-const VERSION: &str = "1";
+const VERSION: &str = "2";
 const LINE_BYTES: usize = 48;
 
 /// Identifies a value by its content. It is a UUID of version 8.

@@ -42,6 +42,8 @@ pub const FEATURE_LEVEL_COMPRESSION: u32 = 2;
 pub const FEATURE_LEVEL_INCREMENTS: u32 = 2;
 /// The feature level from which a received snapshot may be stored as files.
 pub const FEATURE_LEVEL_FILES: u32 = 2;
+/// The feature level from which a group may have witnesses.
+pub const FEATURE_LEVEL_WITNESSES: u32 = 2;
 /// The feature level of the first version.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 /// The longest address of a node in bytes. A host name (253) and a port need fewer; C has 264

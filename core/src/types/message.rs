@@ -16,6 +16,16 @@ use crate::types::report::{LeaderReport, MemberReport};
 /// The longest name of a backup, in bytes.
 pub const BACKUP_NAME_BYTES_MAX: usize = 512;
 
+/// What an initial member runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MemberKind {
+    #[default]
+    Program,
+    Witness,
+    /// A store or a catalog.
+    BuiltIn,
+}
+
 /// How an operator wants a group to begin. The greater of two is in force.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, prost::Message, Serialize, Deserialize)]
 pub struct BootstrapChoice {
@@ -147,6 +157,14 @@ pub enum PeerMessage {
     StateWanted {
         index: Index,
     },
+    /// What a witness gets from the leader of `term` in place of a snapshot: the committed entry
+    /// after which its log is to begin, and the membership there.
+    LogStart {
+        term: Term,
+        index: Index,
+        log_term: Term,
+        membership: Bytes,
+    },
     /// The member that was asked for a snapshot has none.
     NoState,
     /// The hash of the sender's state at an index at which all members compare theirs.
@@ -174,6 +192,8 @@ pub enum PeerMessage {
         machine_version: u64,
         /// Its feature level at that time. It is 0 from 1.0.0-rc.1, which sends none.
         feature_level: u32,
+        /// Unknown if the feature level is 0.
+        kind: MemberKind,
     },
     /// The sender and the receiver disagree about each other's identity. The message is
     /// human-readable, at most 512 bytes.
@@ -264,6 +284,9 @@ pub struct NodeHeartbeat {
     pub led_groups: Option<u64>,
     /// It has had a heartbeat of the receiver within an election timeout.
     pub hears_receiver: bool,
+    /// Its option `zone`. On the wire it follows the other fields, unless it is empty.
+    #[serde(skip)]
+    pub zone: String,
 }
 
 /// The result of a successful call.

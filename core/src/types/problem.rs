@@ -190,6 +190,12 @@ table! {
             `raftctl backups acknowledge`."]
         #[runbook = "majority-is-lost"]
         #[severity(Warning)] BackupAhead = 212,
+        /// This witness keeps a growing log for a member that does not store it.
+        #[advice = "A witness keeps every entry until all full members have it, learners too. \
+            `raftctl members` shows which one is behind. Start or replace that member before the \
+            disk of the witness is full."]
+        #[runbook = "member-is-down"]
+        #[severity(Warning)] WitnessLogGrows = 213,
 
         // 3xx: a replica's place in its group.
         /// The replica is out of service.
@@ -281,6 +287,12 @@ table! {
             nothing**: [choose a side](runbooks/majority-is-lost.md#when-a-group-has-two-histories). \
             A catalog creates no group meanwhile."]
         #[severity(Warning)] InactiveSecondGroup = 316,
+        /// This node has asked to join the group, so far in vain.
+        #[advice = "The detail has the reason. The node keeps asking, unless a running member has \
+            its id. The members need `clients_max`, and must be able to reach this node's \
+            `advertised_address`."]
+        #[runbook = "nodes-do-not-connect"]
+        #[severity(Warning)] JoinFails = 317,
 
         // 4xx: the other members.
         /// The group has no leader that this node knows.
@@ -392,6 +404,10 @@ table! {
             they are lost for good, run `raftctl delete-group` for it, and then [restore it by the \
             name of a backup](operations/backups.md#one-group-of-a-running-cluster)."]
         #[severity(Warning)] NoReplica = 607,
+        /// Some groups have a majority of their voters in one zone, although that can be avoided.
+        #[advice = "They stop if that zone fails. Run `raftctl rebalance`. A node's zone is its \
+            option `zone`, or else the host of its address."]
+        #[severity(Warning)] ZoneHasMajority = 608,
 
         // 7xx: the store.
         /// The store refuses writes that need more space.

@@ -147,6 +147,18 @@ pub struct MemberReport {
     pub pause: PauseLength,
     /// It would sleep if its leader did: see `health/sleep.rs`.
     pub is_idle: bool,
+    /// Only a witness has it. On the wire it follows the other fields, if it is there.
+    #[serde(skip)]
+    pub witness: Option<WitnessReport>,
+}
+
+/// What a witness reports about its log: see `members/witness.rs`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WitnessReport {
+    /// The log begins after this index; 0 if the witness has none yet.
+    pub compacted_index: Index,
+    /// The room that is left is for the entries in flight, and for changes of the members.
+    pub is_full: bool,
 }
 
 /// What a leader reports to a member in each heartbeat.
@@ -171,8 +183,8 @@ pub struct LeaderReport {
     pub is_asleep: bool,
     /// The voter that is to campaign when the leader has given up its vote, or [`RaftId::NONE`].
     pub successor: RaftId,
-    /// A member whose state machine has failed may compact its log up to here: see
-    /// `machine/released_log.rs`.
+    /// A witness, or a member whose state machine has failed, may compact its log up to here: see
+    /// `members/witness.rs` and `machine/released_log.rs`.
     pub released_index: Index,
     /// The working voters that cannot connect to the member, or it to them: see `health/links.rs`.
     pub unlinked: Vec<RaftId>,

@@ -256,4 +256,6 @@ pub enum MemberRole {
     Learner = 1,
     /// Still votes. The membership change in progress demotes or removes it.
     Outgoing = 2,
+    /// Experimental: votes and keeps the log, but has no state machine. See `witness`.
+    Witness = 3,
 }

@@ -119,6 +119,12 @@ pub type libraft_node_tuning = *const c_char;
 ///   newest backup. By default 0.
 /// - `store_cache_bytes`: How much of that file a store keeps in its own memory. The system caches
 ///   the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+/// - `witness`: Experimental: this member is a witness, which votes and keeps the log. Its state
+///   machine is never called, and it serves no proposals or reads. A group with a witness needs two
+///   full voters. A member that has joined its group must be emptied before it changes this option.
+///   By default 0.
+/// - `join_voters`: With `join`, the node becomes a voter if the group has fewer than this many.
+///   Otherwise it stays a learner. By default 3; from 0 to 64.
 pub type libraft_group_tuning = *const c_char;
 
 /// The version of this header: 1000000 * major + 1000 * minor + patch.
@@ -501,6 +507,9 @@ pub const LIBRAFT_PROBLEM_BACKUP_OVERDUE: i32 = 211;
 /// A backup has entries that a recovery of the group has lost.
 pub const LIBRAFT_PROBLEM_BACKUP_AHEAD: i32 = 212;
 
+/// This witness keeps a growing log for a member that does not store it.
+pub const LIBRAFT_PROBLEM_WITNESS_LOG_GROWS: i32 = 213;
+
 /// The replica is out of service.
 pub const LIBRAFT_PROBLEM_GROUP_FAILED: i32 = 301;
 
@@ -548,6 +557,9 @@ pub const LIBRAFT_PROBLEM_AWAITS_RESTORE: i32 = 315;
 
 /// Another node still has a replica of an earlier formation, which has no leader.
 pub const LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP: i32 = 316;
+
+/// This node has asked to join the group, so far in vain.
+pub const LIBRAFT_PROBLEM_JOIN_FAILS: i32 = 317;
 
 /// The group has no leader that this node knows.
 pub const LIBRAFT_PROBLEM_NO_LEADER: i32 = 401;
@@ -614,6 +626,9 @@ pub const LIBRAFT_PROBLEM_CATALOG_FULL: i32 = 606;
 
 /// The catalog lists a group of which no node has a replica.
 pub const LIBRAFT_PROBLEM_NO_REPLICA: i32 = 607;
+
+/// Some groups have a majority of their voters in one zone, although that can be avoided.
+pub const LIBRAFT_PROBLEM_ZONE_HAS_MAJORITY: i32 = 608;
 
 /// The store refuses writes that need more space.
 pub const LIBRAFT_PROBLEM_STORE_FULL: i32 = 701;

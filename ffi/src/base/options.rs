@@ -49,6 +49,9 @@ pub struct libraft_node_options {
     pub extensions: *const *mut libraft_extension,
     pub extensions_count: usize,
     pub tuning: libraft_node_tuning,
+    /// The name that nodes share if they may fail together. A catalog spreads the voters of each
+    /// group over the zones. At most 64 bytes. By default, the host of the node's address.
+    pub zone: *const c_char,
 }
 
 /// How a node authenticates itself: with `cluster_key`, or with the other fields.
@@ -117,6 +120,13 @@ pub struct libraft_group_options {
     /// At most one of each kind.
     pub extensions: *const *mut libraft_extension,
     pub extensions_count: usize,
+    /// The addresses of some members, separated by commas. They need the option "clients_max". If
+    /// this node is no member when the group starts on it, it asks them to add it, even if it was
+    /// removed. See also "join_voters".
+    pub join: *const c_char,
+    /// The client key for `join`, with the role admin, or the path of a file that has it. By
+    /// default, one is derived from the cluster key.
+    pub join_key: *const c_char,
 }
 
 /// One of the members that form a group.
@@ -145,6 +155,7 @@ impl Input for libraft_node_options {
                 listen_address: optional_text(self.listen_address, "`listen_address`")?
                     .unwrap_or(default.listen_address),
                 advertised_address: text(self.advertised_address, "`advertised_address`")?,
+                zone: text(self.zone, "`zone`")?,
                 cluster_key: credentials.cluster_key,
                 certificate: credentials.certificate,
                 private_key: credentials.private_key,
@@ -235,6 +246,8 @@ impl Input for libraft_group_options {
                 restore_from: read_storage(self.restore_from)?,
                 backup_to: read_storage(self.backup_to)?,
                 backup_key: text(self.backup_key, "`backup_key`")?,
+                join: text(self.join, "`join`")?.split_terminator(',').map(String::from).collect(),
+                join_key: text(self.join_key, "`join_key`")?,
                 ..GroupOptions::new(self.group_id)
             };
             for extension in

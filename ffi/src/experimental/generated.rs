@@ -7,6 +7,9 @@ use crate::arena::{Arena, Record};
 use crate::base::*;
 use crate::boundary::{self, Input, Out};
 
+/// Experimental: votes and keeps the log, but has no state machine. See `witness`.
+pub const LIBRAFT_MEMBER_WITNESS: i32 = 3;
+
 /// A group that is to be created.
 #[repr(C)]
 #[derive(Clone, Copy)]

@@ -177,7 +177,11 @@ fn enumeration(of: &Enum) -> String {
             let fields: Vec<_> = variant.fields.iter().map(|it| it.name.as_str()).collect();
             out += &format!("  /// Fields: `{}`.\n", fields.join("`, `"));
         }
-        out += &format!("  {name} = LIBRAFT_{prefix}_{in_c},\n");
+        if of.part_of(variant) == of.part {
+            out += &format!("  {name} = LIBRAFT_{prefix}_{in_c},\n");
+        } else {
+            out += &format!("  {name} = {},\n", variant.number);
+        }
     }
     out + "};\n\n"
 }

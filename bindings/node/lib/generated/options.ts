@@ -159,6 +159,12 @@ export interface NodeOptions {
    * is. Backups are compressed without it. By default false.
    */
   snapshotCompression?: boolean | undefined;
+  /**
+   * The name that nodes share if they may fail together, such as that of a rack or a data centre. A
+   * catalog spreads the voters of each group over the zones. At most 64 bytes. By default, it is
+   * the host of the node's address.
+   */
+  zone?: string | undefined;
 }
 
 /** @internal */
@@ -193,6 +199,7 @@ export const nodeOptionNames = [
   'memoryBytesMax',
   'clientsMax',
   'snapshotCompression',
+  'zone',
 ];
 
 /**
@@ -396,6 +403,29 @@ export interface GroupOptions {
    * 16 MiB; from 1 MiB to 1 TiB.
    */
   storeCacheBytes?: number | undefined;
+  /**
+   * Experimental: this member is a witness, which votes and keeps the log. Its state machine is
+   * never called, and it serves no proposals or reads. A group with a witness needs two full
+   * voters. A member that has joined its group must be emptied before it changes this option. By
+   * default false.
+   */
+  witness?: boolean | undefined;
+  /**
+   * The addresses of some members, which need `clientsMax`. If this node is no member when the
+   * group starts on it, it asks them to add it, as an admin client. It does so even if it was
+   * removed. It never forms a group in this way.
+   */
+  join?: readonly string[] | undefined;
+  /**
+   * With `join`, the node becomes a voter if the group has fewer than this many. Otherwise it stays
+   * a learner. By default 3; from 0 to 64.
+   */
+  joinVoters?: number | undefined;
+  /**
+   * The client key for `join`, with the role admin, or the path of a file that has it. By default,
+   * one is derived from `clusterKey`.
+   */
+  joinKey?: string | undefined;
 }
 
 /** How a node authenticates itself: with cluster keys, or with a certificate. */

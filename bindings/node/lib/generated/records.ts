@@ -558,6 +558,7 @@ export interface CatalogGroup {
  * - `'backup-overdue'`: The state has changed, but this member's `backupTo` has no recent backup of
  *   it.
  * - `'backup-ahead'`: A backup has entries that a recovery of the group has lost.
+ * - `'witness-log-grows'`: This witness keeps a growing log for a member that does not store it.
  * - `'group-failed'`: The replica is out of service.
  * - `'removed'`: This replica was removed from the group.
  * - `'group-not-running'`: This node is listed as a member, but the group does not run here.
@@ -577,6 +578,7 @@ export interface CatalogGroup {
  * - `'awaits-restore'`: The group has backups, so it does not begin empty by itself.
  * - `'inactive-second-group'`: Another node still has a replica of an earlier formation, which has
  *   no leader.
+ * - `'join-fails'`: This node has asked to join the group, so far in vain.
  * - `'no-leader'`: The group has no leader that this node knows.
  * - `'stalled'`: The leader commits nothing.
  * - `'unheard'`: The messages of this node do not reach the leader.
@@ -601,6 +603,8 @@ export interface CatalogGroup {
  * - `'not-deleted'`: A replica that the catalog has evicted is not deleted yet.
  * - `'catalog-full'`: The catalog refuses to create or move groups, for lack of space.
  * - `'no-replica'`: The catalog lists a group of which no node has a replica.
+ * - `'zone-has-majority'`: Some groups have a majority of their voters in one zone, although that
+ *   can be avoided.
  * - `'store-full'`: The store refuses writes that need more space.
  * - `'idempotency-full'`: The store refuses new idempotency keys.
  * - `'locks-withheld'`: The store grants no locks yet, since it was restored, recovered or started
@@ -629,6 +633,7 @@ export type ProblemKind =
   | 'snapshot-refused'
   | 'backup-overdue'
   | 'backup-ahead'
+  | 'witness-log-grows'
   | 'group-failed'
   | 'removed'
   | 'group-not-running'
@@ -645,6 +650,7 @@ export type ProblemKind =
   | 'superseded'
   | 'awaits-restore'
   | 'inactive-second-group'
+  | 'join-fails'
   | 'no-leader'
   | 'stalled'
   | 'unheard'
@@ -667,6 +673,7 @@ export type ProblemKind =
   | 'not-deleted'
   | 'catalog-full'
   | 'no-replica'
+  | 'zone-has-majority'
   | 'store-full'
   | 'idempotency-full'
   | 'locks-withheld';
@@ -705,8 +712,9 @@ export type Role =
  * - `'voter'`: Votes.
  * - `'learner'`: Receives all entries but does not vote.
  * - `'outgoing'`: Still votes. The membership change in progress demotes or removes it.
+ * - `'witness'`: Experimental: votes and keeps the log, but has no state machine. See `witness`.
  */
-export type MemberRole = 'voter' | 'learner' | 'outgoing';
+export type MemberRole = 'voter' | 'learner' | 'outgoing' | 'witness';
 
 /** Something that happened to a group on this node. */
 export type GroupEvent =

@@ -58,6 +58,7 @@ class Node(idioms.NodeIdioms):
         memory_bytes_max: int = 2147483648,
         clients_max: int = 0,
         snapshot_compression: bool = False,
+        zone: str | None = None,
         timeout: Duration | None = DEFAULT,
     ) -> Node:
         """Opens a node: opens its data directory, recovers the log, and listens for connections.
@@ -152,6 +153,9 @@ class Node(idioms.NodeIdioms):
                 Zstandard. Every node reads both forms, so you may change this at any start, node by
                 node. What is already stored stays as it is. Backups are compressed without it. By
                 default False.
+            zone: The name that nodes share if they may fail together, such as that of a rack or a
+                data centre. A catalog spreads the voters of each group over the zones. At most 64
+                bytes. By default, it is the host of the node's address.
         """
         options = {
             "cluster": cluster,
@@ -183,6 +187,7 @@ class Node(idioms.NodeIdioms):
             "memory_bytes_max": memory_bytes_max,
             "clients_max": clients_max,
             "snapshot_compression": snapshot_compression,
+            "zone": zone,
         }
         return run("Runtime.open_node", timeout, RUNTIME, options)
 
@@ -223,6 +228,10 @@ class Node(idioms.NodeIdioms):
         backup_key: str | None = None,
         store_directory: str | os.PathLike[str] | None = None,
         store_cache_bytes: int = 16777216,
+        witness: bool = False,
+        join: Iterable[str] | None = None,
+        join_voters: int = 3,
+        join_key: str | None = None,
     ) -> Group:
         """Starts a group on this node, or resumes the one in its data directory.
 
@@ -343,6 +352,17 @@ class Node(idioms.NodeIdioms):
                 before it adds or drops it.
             store_cache_bytes: How much of that file a store keeps in its own memory. The system
                 caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+            witness: Experimental: this member is a witness, which votes and keeps the log. Its
+                state machine is never called, and it serves no proposals or reads. A group with a
+                witness needs two full voters. A member that has joined its group must be emptied
+                before it changes this option. By default False.
+            join: The addresses of some members, which need `clients_max`. If this node is no member
+                when the group starts on it, it asks them to add it, as an admin client. It does so
+                even if it was removed. It never forms a group in this way.
+            join_voters: With `join`, the node becomes a voter if the group has fewer than this
+                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+            join_key: The client key for `join`, with the role admin, or the path of a file that has
+                it. By default, one is derived from `cluster_key`.
         """
         options = {
             "group_id": group_id,
@@ -378,6 +398,10 @@ class Node(idioms.NodeIdioms):
             "backup_key": backup_key,
             "store_directory": store_directory,
             "store_cache_bytes": store_cache_bytes,
+            "witness": witness,
+            "join": join,
+            "join_voters": join_voters,
+            "join_key": join_key,
         }
         return self._start_group(machine, options)
 
@@ -418,6 +442,10 @@ class Node(idioms.NodeIdioms):
         backup_key: str | None = None,
         store_directory: str | os.PathLike[str] | None = None,
         store_cache_bytes: int = 16777216,
+        witness: bool = False,
+        join: Iterable[str] | None = None,
+        join_voters: int = 3,
+        join_key: str | None = None,
     ) -> Catalog:
         """Experimental: this may change in any release. Starts the catalog on this node, and
         from then on the groups that it gives this node.
@@ -538,6 +566,17 @@ class Node(idioms.NodeIdioms):
                 before it adds or drops it.
             store_cache_bytes: How much of that file a store keeps in its own memory. The system
                 caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+            witness: Experimental: this member is a witness, which votes and keeps the log. Its
+                state machine is never called, and it serves no proposals or reads. A group with a
+                witness needs two full voters. A member that has joined its group must be emptied
+                before it changes this option. By default False.
+            join: The addresses of some members, which need `clients_max`. If this node is no member
+                when the group starts on it, it asks them to add it, as an admin client. It does so
+                even if it was removed. It never forms a group in this way.
+            join_voters: With `join`, the node becomes a voter if the group has fewer than this
+                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+            join_key: The client key for `join`, with the role admin, or the path of a file that has
+                it. By default, one is derived from `cluster_key`.
         """
         options = {
             "group_id": group_id,
@@ -573,6 +612,10 @@ class Node(idioms.NodeIdioms):
             "backup_key": backup_key,
             "store_directory": store_directory,
             "store_cache_bytes": store_cache_bytes,
+            "witness": witness,
+            "join": join,
+            "join_voters": join_voters,
+            "join_key": join_key,
         }
         return self._start_catalog(factory, options)
 
@@ -612,6 +655,10 @@ class Node(idioms.NodeIdioms):
         backup_key: str | None = None,
         store_directory: str | os.PathLike[str] | None = None,
         store_cache_bytes: int = 16777216,
+        witness: bool = False,
+        join: Iterable[str] | None = None,
+        join_voters: int = 3,
+        join_key: str | None = None,
     ) -> Store:
         """Starts a key-value store as a group of this node, beside any others. Returns at once.
         Other processes of this host can attach to it.
@@ -729,6 +776,17 @@ class Node(idioms.NodeIdioms):
                 before it adds or drops it.
             store_cache_bytes: How much of that file a store keeps in its own memory. The system
                 caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+            witness: Experimental: this member is a witness, which votes and keeps the log. Its
+                state machine is never called, and it serves no proposals or reads. A group with a
+                witness needs two full voters. A member that has joined its group must be emptied
+                before it changes this option. By default False.
+            join: The addresses of some members, which need `clients_max`. If this node is no member
+                when the group starts on it, it asks them to add it, as an admin client. It does so
+                even if it was removed. It never forms a group in this way.
+            join_voters: With `join`, the node becomes a voter if the group has fewer than this
+                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+            join_key: The client key for `join`, with the role admin, or the path of a file that has
+                it. By default, one is derived from `cluster_key`.
         """
         options = {
             "group_id": group_id,
@@ -764,6 +822,10 @@ class Node(idioms.NodeIdioms):
             "backup_key": backup_key,
             "store_directory": store_directory,
             "store_cache_bytes": store_cache_bytes,
+            "witness": witness,
+            "join": join,
+            "join_voters": join_voters,
+            "join_key": join_key,
         }
         return call("Node.start_store", self, options)
 
@@ -803,6 +865,10 @@ class Node(idioms.NodeIdioms):
         backup_key: str | None = None,
         store_directory: str | os.PathLike[str] | None = None,
         store_cache_bytes: int = 16777216,
+        witness: bool = False,
+        join: Iterable[str] | None = None,
+        join_voters: int = 3,
+        join_key: str | None = None,
     ) -> Catalog:
         """Experimental: like `start_catalog`, for a catalog whose groups are all stores. Reach
         one by its group id, with `connect`. A client key opens every store.
@@ -923,6 +989,17 @@ class Node(idioms.NodeIdioms):
                 before it adds or drops it.
             store_cache_bytes: How much of that file a store keeps in its own memory. The system
                 caches the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+            witness: Experimental: this member is a witness, which votes and keeps the log. Its
+                state machine is never called, and it serves no proposals or reads. A group with a
+                witness needs two full voters. A member that has joined its group must be emptied
+                before it changes this option. By default False.
+            join: The addresses of some members, which need `clients_max`. If this node is no member
+                when the group starts on it, it asks them to add it, as an admin client. It does so
+                even if it was removed. It never forms a group in this way.
+            join_voters: With `join`, the node becomes a voter if the group has fewer than this
+                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+            join_key: The client key for `join`, with the role admin, or the path of a file that has
+                it. By default, one is derived from `cluster_key`.
         """
         options = {
             "group_id": group_id,
@@ -958,6 +1035,10 @@ class Node(idioms.NodeIdioms):
             "backup_key": backup_key,
             "store_directory": store_directory,
             "store_cache_bytes": store_cache_bytes,
+            "witness": witness,
+            "join": join,
+            "join_voters": join_voters,
+            "join_key": join_key,
         }
         return call("Node.start_store_catalog", self, options)
 

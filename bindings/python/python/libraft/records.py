@@ -61,6 +61,8 @@ class ProblemKind(str, enum.Enum):
     """The state has changed, but this member's `backup_to` has no recent backup of it."""
     BACKUP_AHEAD = "backup_ahead"
     """A backup has entries that a recovery of the group has lost."""
+    WITNESS_LOG_GROWS = "witness_log_grows"
+    """This witness keeps a growing log for a member that does not store it."""
     GROUP_FAILED = "group_failed"
     """The replica is out of service."""
     REMOVED = "removed"
@@ -93,6 +95,8 @@ class ProblemKind(str, enum.Enum):
     """The group has backups, so it does not begin empty by itself."""
     INACTIVE_SECOND_GROUP = "inactive_second_group"
     """Another node still has a replica of an earlier formation, which has no leader."""
+    JOIN_FAILS = "join_fails"
+    """This node has asked to join the group, so far in vain."""
     NO_LEADER = "no_leader"
     """The group has no leader that this node knows."""
     STALLED = "stalled"
@@ -137,6 +141,8 @@ class ProblemKind(str, enum.Enum):
     """The catalog refuses to create or move groups, for lack of space."""
     NO_REPLICA = "no_replica"
     """The catalog lists a group of which no node has a replica."""
+    ZONE_HAS_MAJORITY = "zone_has_majority"
+    """Some groups have a majority of their voters in one zone, although that can be avoided."""
     STORE_FULL = "store_full"
     """The store refuses writes that need more space."""
     IDEMPOTENCY_FULL = "idempotency_full"
@@ -188,6 +194,8 @@ class MemberRole(str, enum.Enum):
     """Receives all entries but does not vote."""
     OUTGOING = "outgoing"
     """Still votes. The membership change in progress demotes or removes it."""
+    WITNESS = "witness"
+    """Experimental: votes and keeps the log, but has no state machine. See `witness`."""
 
     __str__ = str.__str__
 

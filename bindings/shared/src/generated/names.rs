@@ -73,6 +73,8 @@ pub const NAMES: &[[&str; 3]] = &[
     ["initial_members", "initialMembers", "initialMembers"],
     ["insecure_transport", "insecureTransport", "insecureTransport"],
     ["is_deleted", "isDeleted", "isDeleted"],
+    ["join_key", "joinKey", "joinKey"],
+    ["join_voters", "joinVoters", "joinVoters"],
     ["journal_bytes", "journalBytes", "journalBytes"],
     ["keys_only", "keysOnly", "keysOnly"],
     ["last_contact_ms", "lastContactMs", "lastContact"],

@@ -33,6 +33,7 @@ impl Options for libraft::NodeOptions {
         "memory_bytes_max",
         "clients_max",
         "snapshot_compression",
+        "zone",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -70,6 +71,7 @@ impl Options for libraft::NodeOptions {
             "memory_bytes_max" => self.memory_bytes_max = option.read()?,
             "clients_max" => self.clients_max = option.read()?,
             "snapshot_compression" => self.snapshot_compression = option.read()?,
+            "zone" => self.zone = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())
@@ -117,6 +119,10 @@ impl Options for libraft::GroupOptions {
         "backup_key",
         "store_directory",
         "store_cache_bytes",
+        "witness",
+        "join",
+        "join_voters",
+        "join_key",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -154,6 +160,10 @@ impl Options for libraft::GroupOptions {
             "backup_key" => self.backup_key = option.read()?,
             "store_directory" => self.store_directory = option.read()?,
             "store_cache_bytes" => self.store_cache_bytes = option.read()?,
+            "witness" => self.witness = option.read()?,
+            "join" => self.join = option.read()?,
+            "join_voters" => self.join_voters = option.read()?,
+            "join_key" => self.join_key = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

@@ -236,7 +236,10 @@ impl Connections {
             caller.close();
         }
         if let Dialer::Client(_, poller) | Dialer::Directory(_, poller) = &self.dialer {
-            poller.close();
+            // Otherwise the poller is that of a node.
+            if self.scheduler.0.is_standalone {
+                poller.close();
+            }
         }
     }
 

@@ -14,6 +14,7 @@ use crate::api::scheduler::Scheduler;
 use crate::diagnostics::printable::printable;
 use crate::replica::RECOVERY_TERMS;
 use crate::runtime::{Callback, Cancel, ClientFitness, GroupHandle, NodeHandle, RequestOrigin};
+use crate::types::change::Change;
 use crate::types::charter::Lineage;
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
@@ -82,7 +83,8 @@ fn history(node: &NodeHandle, group_id: GroupId, location: &GroupLocation) -> Op
         recoveries: term / RECOVERY_TERMS,
         // After a recovery, a replica that does not serve may still have the former state.
         applied_index: if fitness == ClientFitness::Unfit { 0 } else { applied_index },
-        last_index,
+        // So no client calls a witness, which still answers for its history.
+        last_index: if group.options.witness { 0 } else { last_index },
         voters: voters.map(|it| (it.node_id, it.address.clone())).collect(),
         incarnations: members.iter().map(|it| it.incarnation).collect(),
     })
@@ -122,6 +124,9 @@ fn location(node: &Arc<NodeHandle>, group_id: GroupId) -> GroupLocation {
         let problem = || Some(Error::of_problem(Code::NoLeader, first()?));
         location.problem = group.check_in_service().err().or_else(problem);
     }
+    if group.options.witness {
+        location.problem = Some(Error::rejected(Code::Unreachable, "it is a witness"));
+    }
     let is_removed = location.problem.as_ref().is_some_and(|it| it.code == Code::Removed);
     GroupLocation { replica: (!is_removed).then_some((generation, fitness)), ..location }
 }
@@ -141,7 +146,11 @@ pub(super) fn call(
         |code, why: &str| Err(Error::rejected(code, format!("group {} {why}", group.group_id())));
     match (call, origin.role()) {
         (call, _)
-            if is_private && !matches!(call, GroupCall::Change(..) | GroupCall::Handler(..)) =>
+            if is_private
+                && !matches!(
+                    call,
+                    GroupCall::Change(..) | GroupCall::PromoteUpTo(..) | GroupCall::Handler(..)
+                ) =>
         {
             refuse(Code::Unsupported, "is a store or a catalog, which has calls of its own")
         }
@@ -180,6 +189,12 @@ pub(super) fn call(
         (GroupCall::Change(steps, timeout), _) => {
             log_change(origin, group.group_id(), &steps);
             let change = group.change_membership(steps).timeout(timeout);
+            change.map(|done| done.map(|_| Bytes::new())).start_with_cancel(callback)
+        }
+        (GroupCall::PromoteUpTo(learner, voters_max, timeout), _) => {
+            let step = Change::promote(learner.node_id).of(learner.incarnation);
+            log_change(origin, group.group_id(), &step);
+            let change = group.promote_up_to(step, voters_max).timeout(timeout);
             change.map(|done| done.map(|_| Bytes::new())).start_with_cancel(callback)
         }
         (GroupCall::Handler(..), _) if !is_private => refuse(Code::GroupNotFound, "is not a store"),

@@ -19,7 +19,7 @@ use crate::types::charter::Generation;
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Index, NodeId, Term, Uuid};
-use crate::types::message::Completion;
+use crate::types::message::{Completion, PeerIdentity};
 use crate::types::proposal::EntryKey;
 use crate::types::query::{QueryAnswer, QueryPosition};
 use crate::types::status::{GroupStatus, Health, Member, NodeStatus};
@@ -134,6 +134,8 @@ pub enum GroupCall {
     IndexedQuery(Bytes, Duration),
     /// The wait of a query with `after`, for at most this long. Its result is empty.
     AwaitChange(QueryPosition, Duration),
+    /// A promotion, unless the group has this many voters.
+    PromoteUpTo(PeerIdentity, u64, Duration),
 }
 
 /// Turns the answer to an older call into that of the call that has replaced it.
@@ -203,7 +205,7 @@ impl ControlRequest {
                     GroupCall::Query(..) | GroupCall::Handler(..) => ClientRole::Read,
                     GroupCall::IndexedQuery(..) | GroupCall::AwaitChange(..) => ClientRole::Read,
                     GroupCall::Propose(..) | GroupCall::ProposeWith(..) => ClientRole::Write,
-                    GroupCall::Change(..) => ClientRole::Admin,
+                    GroupCall::Change(..) | GroupCall::PromoteUpTo(..) => ClientRole::Admin,
                 }
             }
             _ => ClientRole::Admin,

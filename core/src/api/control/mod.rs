@@ -46,8 +46,8 @@ pub use crate::runtime::ClientFitness;
 pub(super) use answers::answer_locally;
 pub(super) use caller::{expire, first};
 pub use endpoints::Endpoints;
-#[cfg(feature = "internals")]
 pub use endpoints::Network;
+pub(super) use endpoints::Tcp;
 pub(super) use messages::decode;
 pub(crate) use messages::HeldId;
 pub use messages::{

@@ -17,7 +17,9 @@ use super::connections::Connections;
 use super::endpoints::{Endpoints, Network, Tcp, ANSWER_TIMEOUT};
 use super::history::{GroupHistory, SeenHistories};
 use super::link::Priority;
-use super::messages::{other_version, ControlAnswer, ControlRequest, GroupCall};
+use super::messages::{
+    other_version, ControlAnswer, ControlRequest, GroupCall, GroupCommand, GroupDetails,
+};
 use super::race::{LastErrors, Race};
 use super::search::{search, FoundMember};
 use super::shared_work::SharedRuns;
@@ -143,10 +145,7 @@ impl Router {
         Ok(Router::over(Connections::of_directory(scheduler.clone(), poller, directory)))
     }
 
-    /// For a simulator: a client in the process of a node, whose threads and streams it supplies.
-    /// It shares the node's poller, so it must not be closed before the node.
-    #[cfg(feature = "internals")]
-    #[doc(hidden)]
+    /// A client in the process of a node, whose threads it shares.
     pub fn beside(
         node: &crate::Node,
         endpoints: Endpoints,
@@ -286,6 +285,25 @@ impl Router {
             let _ = Box::pin(self.find(routed_call)).await;
         }
         Ok(answer)
+    }
+
+    /// The group as its leader sees it, or else as the fittest member does.
+    pub(in crate::api) async fn view(
+        &self,
+        group_id: GroupId,
+        end: Instant,
+    ) -> Result<GroupDetails> {
+        let history = &OnceLock::new();
+        let routed_call = RoutedCall { group_id, end, kind: CallKind::Repeatable, history };
+        let (_, member) = Box::pin(self.find(&routed_call)).await?;
+        let request = ControlRequest::ToLeader(group_id, GroupCommand::View);
+        let late =
+            Error::rejected(Code::Timeout, format!("{} has not answered", member.connection));
+        let answer = member.connection.ask(request, Priority::Ordinary);
+        match first(answer, expire(self.scheduler(), self.left(end), late)).await? {
+            ControlAnswer::Group(details) => Ok(*details),
+            _ => Err(other_version()),
+        }
     }
 
     /// An index that the call's history has committed, and that was recent a moment ago if a

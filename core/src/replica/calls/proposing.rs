@@ -15,7 +15,7 @@ use crate::replica::data::entry::{key_bytes, ProposalId, PROPOSAL_ID_BYTES_MAX};
 use crate::replica::data::event::WantedRoom;
 use crate::replica::data::memory::GROUP_BYTES_MIN;
 use crate::replica::machine::MachineTracker;
-use crate::replica::members::{Members, Roster};
+use crate::replica::members::{witness, Members, Roster};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, RaftId, Term, FEATURE_LEVEL_KEYS, NUMBER_LIMIT};
 use crate::types::message::PeerMessage;
@@ -60,7 +60,7 @@ impl<C> CallHandler<'_, C> {
         if self.consensus.leads() {
             return (has_forwarded || self.may_dispatch_own())
                 && self.consensus.transferee().is_none()
-                && (self.append_room() > 0 || self.is_disk_full());
+                && (self.append_room() > 0 || self.lack_of_space().is_some());
         }
         has_forwarded || self.may_dispatch_own() && self.may_forward()
     }
@@ -74,8 +74,16 @@ impl<C> CallHandler<'_, C> {
             && !self.is_paused
     }
 
-    fn is_disk_full(&self) -> bool {
-        self.cx.outbox.space().admission == LogAdmission::Full
+    /// Why this leader refuses proposals, if a disk is full.
+    fn lack_of_space(&self) -> Option<Error> {
+        let admission = self.cx.outbox.space().admission;
+        if admission == LogAdmission::Full {
+            return admission.cause();
+        }
+        let message = "the witness has no space left for the log that it keeps for an absent \
+                       member: start or replace that member, or free space on the witness";
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        witness::is_quorum_full(&roster).then(|| Error::rejected(Code::NoSpace, message))
     }
 
     /// A new member waits for its first snapshot, which would hide what became of its proposals.
@@ -97,14 +105,10 @@ impl<C> CallHandler<'_, C> {
             self.refuse_forwarded(Code::NotLeader);
             return self.forward_own();
         }
-        if self.is_disk_full() {
-            if let Some(error) = self.cx.outbox.space().admission.cause() {
-                self.refuse_forwarded(error.code);
-                return self
-                    .calls
-                    .proposals
-                    .reject_queued(self.cx.outbox.completions(), || error.clone());
-            }
+        if let Some(error) = self.lack_of_space() {
+            self.refuse_forwarded(error.code);
+            let completions = self.cx.outbox.completions();
+            return self.calls.proposals.reject_queued(completions, || error.clone());
         }
         // Neither queue may take all the room, or the other would starve under overload.
         let room_bytes = self.append_room();
@@ -237,7 +241,8 @@ impl<C> CallHandler<'_, C> {
         let Some(ids) = proposals.iter().map(id_of).collect::<Option<Vec<ProposalId>>>() else {
             return self.cx.drop_message("a forwarded proposal is not the sender's own");
         };
-        if !self.consensus.leads() || self.consensus.term() != term {
+        // A witness does not know the program's limits, and is about to hand over.
+        if !self.consensus.leads() || self.consensus.term() != term || self.cx.is_witness() {
             return self.refuse(&ids, Code::NotLeader);
         }
         match self.calls.forwarded.on_arrival(term, previous, &ids) {
@@ -321,7 +326,7 @@ impl<C> CallHandler<'_, C> {
                 }
                 return self.calls.proposals.take_back_from(first);
             }
-            Code::NoSpace => "the leader refused the proposal, because its log has no space",
+            Code::NoSpace => "the leader refused the proposal, because a log has no space",
             Code::Busy => "the leader refused the proposal, because it is overloaded",
             _ => "the leader refused the proposal; it was not made",
         };
@@ -333,13 +338,14 @@ impl<C> CallHandler<'_, C> {
 
     /// Completes the waiting calls for which there is now room.
     pub fn complete_waiters(&mut self) {
-        let Calls { proposals, reads, room, .. } = &mut *self.calls;
-        if room.is_empty() || self.consensus.leader() == RaftId::NONE {
+        if self.calls.room.is_empty() || self.consensus.leader() == RaftId::NONE {
             return;
         }
+        let is_overloaded =
+            overload(self.cx, self.machine).is_some() || self.lack_of_space().is_some();
+        let Calls { proposals, reads, room, .. } = &mut *self.calls;
         let group = &self.cx.options.group;
         let shares = &self.cx.shares;
-        let is_overloaded = overload(self.cx, self.machine).is_some();
         let has_room = |wanted: WantedRoom| {
             let has_turn = wanted.bytes > GROUP_BYTES_MIN && shares.admits_oversized_call;
             fits(proposals.count() + reads.count(), wanted.count, group.pending_count_max)

@@ -211,6 +211,12 @@ impl Consensus {
         self.node.raft.prs().get(member.raw()).map(|progress| progress.matched)
     }
 
+    /// Whether this leader has compacted the next entry that a member needs.
+    pub fn needs_snapshot(&self, member: RaftId) -> bool {
+        let progress = self.node.raft.prs().get(member.raw());
+        progress.is_some_and(|progress| progress.next_idx <= self.log().compacted_index())
+    }
+
     /// Whether a member is known to have all but the newest entries. The state `Probe` is no sign
     /// that it lags: in an idle group, raft-rs may keep probing a member that has everything.
     pub fn has_caught_up(&self, member: RaftId) -> bool {

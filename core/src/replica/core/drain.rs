@@ -280,6 +280,10 @@ impl<C> Replica<C> {
 
     /// Hands committed entries to the state machine, as many as it can take.
     fn feed_machine(&mut self) {
+        if self.cx.is_witness() {
+            self.members.trim_history(self.machine.applied());
+            return self.calls.complete_reads(&mut self.cx, self.machine.applied());
+        }
         while let Some(consensus) = self.phase.consensus() {
             let is_paused = self.snapshots.is_pausing();
             let Some(batch) = self.machine.next_batch(&mut self.cx, consensus, is_paused) else {

@@ -82,7 +82,7 @@ impl<C> Replica<C> {
             phase: ReplicaPhase::Waiting,
             members: Members::default(),
             changes: MembershipChanges::new(mix(options.jitter ^ options.boot_counter)),
-            machine: MachineTracker::default(),
+            machine: MachineTracker::new(options.group.witness),
             snapshots: Snapshots::new(options.first_sequence),
             calls: Calls::new(&options),
             health: HealthTracker::new(),
@@ -505,9 +505,10 @@ impl<C> Replica<C> {
     }
 
     fn begin_group(&mut self, membership: Membership) -> Result<()> {
+        let first_candidate = formation::first_candidate(self.cx.group_id(), &membership);
         self.start(|starter| starter.begin_group(membership))?;
         match self.cx.options.initial_state.as_ref().map(|backup| backup.term) {
-            _ if self.cx.raft_id() != formation::first_candidate(&self.cx) => {}
+            _ if Some(self.cx.raft_id()) != first_candidate => {}
             // It may not campaign until the record of the backup is durable.
             Some(term) => self.health_handler().take_over_in(term),
             None => {

@@ -209,6 +209,10 @@ impl<C> Replica<C> {
         }
         self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
         self.with_snapshots(|snapshots| snapshots.tick());
+        if self.cx.is_witness() {
+            let released_index = self.diagnosis().released_index();
+            self.with_snapshots(|snapshots| snapshots.compact_witness(released_index));
+        }
         self.health_handler().check();
         self.health_handler().tick_failover();
         self.health_handler().tick_early_campaign();
@@ -224,7 +228,10 @@ impl<C> Replica<C> {
             self.calls.sample();
         }
         if self.phase.leads() && !self.phase.is_removed() {
-            self.with_changes(|changes| changes.raise_feature_level());
+            self.with_changes(|changes| {
+                changes.raise_feature_level();
+                changes.serve_witnesses();
+            });
         }
         let may_campaign = self.diagnosis().may_campaign();
         let is_removed = self.phase.is_removed();
@@ -460,8 +467,18 @@ impl<C> Replica<C> {
             _ if founding::is_foreign(&self.cx, formation) => {
                 self.cx.drop_message("it is of another generation of the group");
             }
+            PeerMessage::LogStart { .. } if !self.cx.is_witness() => {
+                self.cx.drop_message("it is for a witness");
+            }
+            &PeerMessage::LogStart { term, index, log_term, ref membership }
+                if self.awaits_successor() && formation == self.cx.meta.successor && !is_stale =>
+            {
+                self.join_successor((peer, from), term, log_start(index, log_term, membership))?;
+            }
             _ if self.cx.meta.is_fenced() && !is_stale => {
-                succession::on_message(&mut self.cx, peer, &envelope, self.machine.is_open());
+                let report = self.diagnosis().own_report();
+                let can_restore = self.machine.is_open();
+                succession::on_message(&mut self.cx, peer, &envelope, can_restore, report);
             }
             _ if is_other_formation && !matches!(body, PeerMessage::Refused { .. }) => {
                 self.health_handler().on_other_formation(peer, &envelope)?;
@@ -672,9 +689,15 @@ impl<C> Replica<C> {
                 self.with_snapshots(|snapshots| snapshots.on_first_state_wanted(from));
             }
             StateWanted { index } => {
-                let has_state = !self.diagnosis().impairment().is_some_and(Impairment::lacks_state);
+                let lacks_state =
+                    self.diagnosis().impairment().is_some_and(Impairment::lacks_state);
+                let has_state = !lacks_state && !self.cx.is_witness();
                 let is_stuck = self.diagnosis().machine_stuck_since().is_some();
                 self.with_snapshots(|it| it.on_state_wanted(from, index, has_state, is_stuck));
+            }
+            LogStart { term, index, log_term, membership } => {
+                self.take_snapshot(from, term, log_start(index, log_term, &membership))
+                    .unwrap_or_else(|why| self.cx.drop_message(why));
             }
             NoState => self.machine.on_no_state(&self.cx, from),
             Introduction { text, machine_version } => {
@@ -723,8 +746,14 @@ impl<C> Replica<C> {
         // raft-rs cannot undo an append. The leader resends it until the log has room.
         let has_room = message.entries.is_empty()
             || self.cx.outbox.space().admission == LogAdmission::Admitted;
+        // The leader would take the rejection for a request for its state, if it came before the
+        // first report of this witness.
+        let awaits_start = self.cx.is_witness()
+            && message.msg_type == MessageType::MsgAppend
+            && self.phase.consensus().is_some_and(|raft| raft.last_index() == 0);
         if self.receive(from, &message)
             && has_room
+            && !awaits_start
             && self.health_handler().admit_pre_vote(&message)
         {
             // A member that refuses entries would drop its backlog, and be probed again at once.
@@ -785,6 +814,9 @@ impl<C> Replica<C> {
         term: Term,
         snapshot: SnapshotMeta,
     ) -> Result<()> {
+        if self.cx.is_witness() {
+            return Ok(());
+        }
         if self.awaits_successor() {
             return self.join_successor((peer, from), term, snapshot);
         }
@@ -855,4 +887,9 @@ impl<C> Replica<C> {
         }
         Ok(())
     }
+}
+
+/// The snapshot that a [`PeerMessage::LogStart`] stands for. No store has it.
+fn log_start(index: Index, term: Term, membership: &Bytes) -> SnapshotMeta {
+    SnapshotMeta { snapshot: Uuid::NIL, index, term, membership: membership.clone() }
 }

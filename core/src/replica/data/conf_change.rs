@@ -7,7 +7,9 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb;
 
-use super::membership::{ConfiguredRole, MachineVersion, MemberRecord, Membership, MEMBERS_MAX};
+use super::membership::{
+    check_witnesses, ConfiguredRole, MachineVersion, MemberRecord, Membership, MEMBERS_MAX,
+};
 use crate::deliberate::{is_on, Bug};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
@@ -107,6 +109,15 @@ impl ConfChange {
         ConfChange::with_same_members(current, |next| next.feature_level = feature_level)
     }
 
+    /// The entry which records that a member is a witness.
+    pub fn mark_witness(current: &Membership, raft_id: RaftId) -> ConfChange {
+        ConfChange::with_same_members(current, |next| {
+            for member in &mut next.members {
+                member.is_witness |= member.raft_id() == raft_id;
+            }
+        })
+    }
+
     /// The entry that makes all members skip the entry at `index`.
     pub fn skip(current: &Membership, index: Index) -> ConfChange {
         ConfChange::with_same_members(current, |next| next.skipped.push(index))
@@ -196,6 +207,12 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<ChangePlan> {
         return Err(refuse(&format!("a group has at most {MEMBERS_MAX} members")));
     }
     check_votes(current, &next)?;
+    if next.changes_voters() {
+        let voters = next.voters().count();
+        check_witnesses(voters, voters - next.full_voters().count()).map_err(|why| {
+            refuse(&format!("{why}: add a full member first, or remove a witness"))
+        })?;
+    }
     let is_newcomer =
         |step: &&Change| step.kind == ChangeKind::AddVoter && !is_member(current, step);
     let learners: Vec<Change> = steps

@@ -321,6 +321,8 @@ pub struct ChangeRequest {
     pub term: Option<Term>,
     /// What the voters must have applied. By default, the commit index at the first try.
     pub ready_index: Option<Index>,
+    /// The change is refused if the group has this many voters.
+    pub voters_max: Option<u64>,
     /// Ends the tries.
     pub cancellation: Cancellation,
 }
@@ -334,6 +336,7 @@ impl ChangeRequest {
             extends_timeout: false,
             term: None,
             ready_index: None,
+            voters_max: None,
             cancellation,
         }
     }

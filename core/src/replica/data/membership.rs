@@ -104,6 +104,9 @@ pub struct MemberRecord {
     /// A learner that was a voter before a recovery. It is promoted once it is ready.
     #[prost(bool, tag = "9")]
     pub awaits_vote: bool,
+    /// It has no state machine: see `members/witness.rs`.
+    #[prost(bool, tag = "10")]
+    pub is_witness: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -167,6 +170,7 @@ impl MemberRecord {
 
     fn public_role(&self) -> MemberRole {
         match self.role() {
+            ConfiguredRole::Voter if self.is_witness => MemberRole::Witness,
             ConfiguredRole::Voter => MemberRole::Voter,
             ConfiguredRole::Learner if !self.outgoing => MemberRole::Learner,
             _ => MemberRole::Outgoing,
@@ -226,7 +230,7 @@ impl Membership {
 
     /// The newest version that all members support, according to their last introductions.
     pub fn common_machine_version(&self) -> u64 {
-        self.members.iter().map(|member| member.machine_version).min().unwrap_or(0)
+        self.full_members().map(|member| member.machine_version).min().unwrap_or(0)
     }
 
     /// Refuses a group whose state machine version is higher than `own`: this program would apply
@@ -307,6 +311,23 @@ impl Membership {
         self.members.iter().filter(|member| member.role() == ConfiguredRole::Voter)
     }
 
+    /// The members that have a state machine.
+    pub fn full_members(&self) -> impl Iterator<Item = &MemberRecord> {
+        self.members.iter().filter(|member| !member.is_witness)
+    }
+
+    pub fn full_ids(&self) -> impl Iterator<Item = RaftId> + '_ {
+        self.full_members().map(MemberRecord::raft_id)
+    }
+
+    pub fn full_voters(&self) -> impl Iterator<Item = &MemberRecord> {
+        self.voters().filter(|voter| !voter.is_witness)
+    }
+
+    pub fn is_witness(&self, raft_id: RaftId) -> bool {
+        self.get(raft_id).is_some_and(|member| member.is_witness)
+    }
+
     pub fn is_voter(&self, raft_id: RaftId) -> bool {
         self.get(raft_id).is_some_and(|member| member.role() == ConfiguredRole::Voter)
     }
@@ -385,6 +406,8 @@ impl Membership {
     }
 
     pub fn to_public(&self) -> Vec<Member> {
+        // A witness holds back no version.
+        let newest_version = self.full_members().map(|it| it.machine_version).max().unwrap_or(0);
         let member = |member: &MemberRecord| Member {
             raft_id: member.raft_id,
             node_id: member.node_id,
@@ -398,7 +421,7 @@ impl Membership {
             sent_snapshot_total_bytes: 0,
             different_at_index: 0,
             text: member.text.clone(),
-            machine_version: member.machine_version,
+            machine_version: member.machine_version.min(newest_version),
             feature_level: 0,
             problem: String::new(),
             awaits_vote: member.awaits_vote,
@@ -414,6 +437,17 @@ impl Membership {
         peers.sort_by_key(|(peer, _)| peer.node_id);
         peers.shrink_to_fit();
         peers
+    }
+}
+
+/// Refuses voters among which a quorum could lack a state, or one disk could have the only one.
+pub fn check_witnesses(voters: usize, witnesses: usize) -> std::result::Result<(), &'static str> {
+    if witnesses > 0 && voters < witnesses + 2 {
+        Err("a group with a witness needs two full voters")
+    } else if witnesses > voters / 2 {
+        Err("witnesses must not be a majority of the voters")
+    } else {
+        Ok(())
     }
 }
 

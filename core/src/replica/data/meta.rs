@@ -72,6 +72,8 @@ struct MetaRecord {
     keyless_index: Option<u64>,
     #[prost(bool, tag = "25")]
     has_on_disk_machine: bool,
+    #[prost(bool, tag = "26")]
+    is_witness: bool,
     #[prost(message, optional, tag = "30")]
     choice: Option<BootstrapChoice>,
     #[prost(uint64, tag = "40")]
@@ -127,6 +129,8 @@ struct StoredIncarnation {
     machine_version: u64,
     #[prost(uint32, tag = "4")]
     feature_level: u32,
+    #[prost(bool, tag = "5")]
+    is_witness: bool,
 }
 
 /// What an initial member supported when it began to form its group.
@@ -135,6 +139,7 @@ pub struct FounderVersions {
     pub machine_version: u64,
     /// 0 for 1.0.0-rc.1, which does not say.
     pub feature_level: u32,
+    pub is_witness: bool,
 }
 
 /// A replica's persistent metadata.
@@ -175,6 +180,7 @@ pub struct Meta {
     pub keyless_index: Option<Index>,
     /// The kind of state machine with which this was last written. False in 1.0.0-rc.1.
     pub has_on_disk_machine: bool,
+    pub is_witness: bool,
     /// The formation for which the replica is fenced, or nil: see `members/succession.rs`.
     pub successor: Uuid,
     /// If the successor begins with this log, the survivors that may not be fenced yet.
@@ -290,7 +296,13 @@ impl Meta {
         FounderVersions {
             machine_version: all().map(|it| it.machine_version).min().unwrap_or(0),
             feature_level: all().map(|it| it.feature_level).min().unwrap_or(0),
+            is_witness: false,
         }
+    }
+
+    /// The initial members that are known to be witnesses.
+    pub fn initial_witnesses(&self) -> impl Iterator<Item = RaftId> + '_ {
+        self.stored.keys().copied().filter(|raft_id| self.versions_of(*raft_id).is_witness)
     }
 
     pub fn to_bytes(&self) -> Bytes {
@@ -301,6 +313,7 @@ impl Meta {
             incarnation: uuid(incarnation),
             machine_version: self.versions_of(*raft_id).machine_version,
             feature_level: self.versions_of(*raft_id).feature_level,
+            is_witness: self.versions_of(*raft_id).is_witness,
         });
         let forgotten = self.forgotten.iter().map(|(formation, raft_id)| ForgottenMember {
             raft_id: raft_id.raw(),
@@ -328,6 +341,7 @@ impl Meta {
             last_user_index: self.last_user_index,
             keyless_index: self.keyless_index,
             has_on_disk_machine: self.has_on_disk_machine,
+            is_witness: self.is_witness,
             successor: self.is_fenced().then_some(successor),
             failed_through: self.failed_through,
             repaired_index: self.repaired_index,
@@ -359,10 +373,13 @@ impl Meta {
         let mut stored = BTreeMap::new();
         let mut versions = BTreeMap::new();
         for one in &record.stored {
-            let StoredIncarnation { raft_id, machine_version, feature_level, .. } = *one;
+            let StoredIncarnation { raft_id, machine_version, feature_level, is_witness, .. } =
+                *one;
             stored.insert(RaftId::new(raft_id), uuid(&one.incarnation)?);
-            versions
-                .insert(RaftId::new(raft_id), FounderVersions { machine_version, feature_level });
+            versions.insert(
+                RaftId::new(raft_id),
+                FounderVersions { machine_version, feature_level, is_witness },
+            );
         }
         versions.retain(|_, versions| *versions != FounderVersions::default());
         let successor = record.successor.unwrap_or_default();
@@ -397,6 +414,7 @@ impl Meta {
             last_user_index: record.last_user_index,
             keyless_index: record.keyless_index,
             has_on_disk_machine: record.has_on_disk_machine,
+            is_witness: record.is_witness,
             successor: or_nil(&successor.formation)?,
             awaited: successor.awaited.into_iter().map(site).collect::<Result<_>>()?,
             distrusted: DistrustedStates::from_parts(record.distrusted, record.allows_last_resort),
@@ -456,6 +474,7 @@ pub fn formation_id(
     digest: Uuid,
     incarnations: &BTreeMap<RaftId, Uuid>,
     versions: FounderVersions,
+    witnesses: impl Iterator<Item = RaftId>,
 ) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft formation");
@@ -469,6 +488,10 @@ pub fn formation_id(
     }
     if versions.feature_level > FEATURE_LEVEL_MIN {
         hash.update(versions.feature_level.to_be_bytes());
+    }
+    for witness in witnesses {
+        hash.update(b"witness");
+        hash.update(witness.raw().to_be_bytes());
     }
     uuid_of(hash)
 }
@@ -521,6 +544,7 @@ mod tests {
     #[test]
     fn a_replica_reads_back_who_it_is() {
         let meta = Meta {
+            is_witness: true,
             raft_id: RaftId::new(2),
             incarnation: Uuid([7; 16]),
             formation: Uuid::NIL,
@@ -536,7 +560,7 @@ mod tests {
             ]),
             versions: BTreeMap::from([(
                 RaftId::new(2),
-                FounderVersions { machine_version: 5, feature_level: 2 },
+                FounderVersions { machine_version: 5, feature_level: 2, is_witness: true },
             )]),
             members: Uuid([6; 16]),
             choice: BootstrapChoice { number: 2, backup: "name".to_string() },

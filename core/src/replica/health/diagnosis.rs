@@ -9,11 +9,11 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::machine::{released_log, MachineTracker};
 use crate::replica::members::removal::Removal;
-use crate::replica::members::{Members, MembershipChanges, ReplicaPhase, Reports, Roster};
+use crate::replica::members::{witness, Members, MembershipChanges, ReplicaPhase, Reports, Roster};
 use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
 use crate::types::ids::{Index, RaftId};
-use crate::types::report::{LeaderReport, MemberReport};
+use crate::types::report::{LeaderReport, MemberReport, WitnessReport};
 
 /// An unhealthy replica campaigns only after this many election timeouts without a leader. No other
 /// member has won by then, and this one may have the only complete log.
@@ -217,6 +217,10 @@ impl<'a, C> Diagnosis<'a, C> {
             is_idle: false,
             has_lost_snapshot: self.lacks_snapshot(),
             pause: self.snapshots.pause_length(self.cx),
+            witness: self.cx.is_witness().then(|| WitnessReport {
+                compacted_index: self.phase.consensus().map_or(0, |it| it.log().compacted_index()),
+                is_full: outbox.space().is_full(),
+            }),
         }
     }
 
@@ -246,8 +250,21 @@ impl<'a, C> Diagnosis<'a, C> {
                 .leader_transfer
                 .successor_of_leaving_leader(&reports)
                 .unwrap_or(RaftId::NONE),
-            released_index: released_log::released_index(&self.cx.meta, &reports, member),
+            released_index: if reports.membership().is_witness(member) {
+                witness::released_index(&reports)
+            } else {
+                released_log::released_index(&self.cx.meta, &reports, member)
+            },
             unlinked: quorum.unlinked_from(member),
+        }
+    }
+
+    /// Up to where this witness may drop its log.
+    pub fn released_index(&self) -> Index {
+        match self.reports() {
+            Some(reports) if reports.leads() => witness::released_index(&reports),
+            Some(reports) => reports.leader_report().map_or(0, |report| report.released_index),
+            None => 0,
         }
     }
 

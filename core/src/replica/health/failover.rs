@@ -19,8 +19,9 @@ use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::{mix, Tick};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 
-/// The term and the index of a voter's last entry, and a tiebreaker. The highest should win.
-type CandidateRank = (Term, Index, u64);
+/// The term and the index of a voter's last entry, whether it is a full member, and a tiebreaker.
+/// The highest should win.
+type CandidateRank = (Term, Index, bool, u64);
 
 /// For this many ticks, the best candidate repeats its request. A voter that saw the refusal later
 /// has ignored the first, and may not campaign itself.
@@ -162,6 +163,8 @@ impl<C> HealthHandler<'_, C> {
         voter: RaftId,
         (last_term, last_index): (Term, Index),
     ) -> CandidateRank {
-        (last_term, last_index, mix(mix(mix(self.cx.group_id()) ^ term) ^ voter.raw()))
+        let tiebreaker = mix(mix(mix(self.cx.group_id()) ^ term) ^ voter.raw());
+        let is_witness = self.members.membership().is_witness(voter);
+        (last_term, last_index, !is_witness, tiebreaker)
     }
 }

@@ -339,7 +339,7 @@ impl<C> HealthHandler<'_, C> {
         let membership = roster.membership();
         let leader = roster.consensus.leader();
         let named = roster.peers().leader_report_in(term).map(|report| report.successor);
-        let lowest = membership.voters().map(|voter| voter.raft_id()).min();
+        let lowest = membership.full_voters().map(|voter| voter.raft_id()).min();
         let successor = named.filter(|named| membership.is_voter(*named)).or(lowest);
         if leader != RaftId::NONE
             && !membership.is_voter(leader)
@@ -351,6 +351,10 @@ impl<C> HealthHandler<'_, C> {
 
     /// Takes the next step of each kind of transfer that is due. Called in every drain.
     pub fn drive_leader_transfer(&mut self) {
+        // Proposals wait for as long as a witness leads.
+        if self.cx.is_witness() {
+            self.transfer_if_needed();
+        }
         let takes_over_in = self.take_term_to_take_over();
         let Some(consensus) = self.phase.consensus_mut() else { return };
         let leader_transfer = &mut self.health.leader_transfer;
@@ -420,6 +424,10 @@ impl<C> HealthHandler<'_, C> {
         })?;
         if member.role() != ConfiguredRole::Voter {
             let message = format!("node {to} is not a voter and cannot lead");
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
+        if member.is_witness {
+            let message = format!("node {to} is a witness, and leads only if it must");
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }
         if member.raft_id() == self.cx.raft_id() && self.health.leader_transfer.is_drained {

@@ -37,7 +37,7 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
-const OTHERS: [ProblemKind; 15] = [
+const OTHERS: [ProblemKind; 16] = [
     ProblemKind::Stopping,
     ProblemKind::NotAdded,
     ProblemKind::Fetching,
@@ -53,7 +53,11 @@ const OTHERS: [ProblemKind; 15] = [
     ProblemKind::ProposalsWait,
     ProblemKind::InactiveSecondGroup,
     ProblemKind::SnapshotRefused,
+    ProblemKind::WitnessLogGrows,
 ];
+
+/// A member that is up has stored an entry, and has said so, within this many election timeouts.
+const RELEASE_ELECTIONS: u64 = 3;
 
 /// While a replica has one of these, no proposal of its own completes soon.
 const BLOCKING: [ProblemKind; 10] = [
@@ -70,7 +74,7 @@ const BLOCKING: [ProblemKind; 10] = [
 ];
 
 // Each kind has a bit in the key.
-const _: () = assert!(WARNINGS.len() + OTHERS.len() < u32::BITS as usize);
+const _: () = assert!(WARNINGS.len() + OTHERS.len() < u64::BITS as usize);
 
 /// The kinds that a replica can have, in the order in which it reports them.
 fn kinds() -> impl Iterator<Item = ProblemKind> {
@@ -100,7 +104,7 @@ pub struct HealthCondition {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConditionKey {
     /// One bit for each of [`kinds`].
-    problems: u32,
+    problems: u64,
     is_released: bool,
     was_removed: bool,
     can_progress: bool,
@@ -294,7 +298,13 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::Unlinked => links::are_missing(roster),
             ProblemKind::Restoring => machine.is_open() && self.is_restoring() && !is_stuck(),
             ProblemKind::Opening => !machine.is_open() && !is_stuck(),
-            ProblemKind::Lags => machine.has_state() && self.lags(roster) && !is_stuck(),
+            ProblemKind::Lags => {
+                (machine.has_state() || self.cx.is_witness()) && self.lags(roster) && !is_stuck()
+            }
+            ProblemKind::WitnessLogGrows => self.snapshots.held_back_since().is_some_and(|since| {
+                roster.clock.since(since) > roster.clock.elections(RELEASE_ELECTIONS)
+                    && roster.hears_leader()
+            }),
             ProblemKind::ProposalsWait => {
                 self.calls.has_overdue_proposals()
                     && roster.hears_leader()
@@ -399,6 +409,7 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::Lags => Some(self.describe_lag(roster)),
             ProblemKind::ProposalsWait => Some(self.describe_wait(roster)),
             ProblemKind::Returning => self.describe_return(roster),
+            ProblemKind::WitnessLogGrows => return self.describe_kept_log(roster),
             _ => cause,
         };
         kind.with(detail.unwrap_or_default())
@@ -412,6 +423,18 @@ impl<C> Diagnosis<'_, C> {
         let node_id = self.members.node_of(member);
         let name = node_id.map_or(String::new(), |node_id| format!("node {node_id}: "));
         kind.with(format!("{name}{}", error.message)).of_node(node_id)
+    }
+
+    fn describe_kept_log(&self, roster: &Roster<'_>) -> Problem {
+        let compacted = roster.consensus.log().compacted_index();
+        let entries = roster.consensus.commit_index() - compacted;
+        let mebibytes = self.snapshots.log_bytes_after(compacted).div_ceil(1 << 20);
+        let mut full_members = roster.membership().full_members();
+        let away = full_members.find(|it| roster.peers().is_silent(it.identity()));
+        let cause = away.map(|it| format!(", and node {} does not answer", it.node_id));
+        let cause = cause.unwrap_or_default();
+        let detail = format!("it has {entries} entries in up to {mebibytes} MiB{cause}");
+        ProblemKind::WitnessLogGrows.with(detail).of_node(away.map(|it| it.node_id))
     }
 
     fn seconds_since(&self, then: Tick) -> f64 {
@@ -492,6 +515,15 @@ impl<C> Diagnosis<'_, C> {
         let applied = self.machine.applied();
         let committed = roster.known_commit_index();
         match roster.own_member() {
+            None if self.cx.is_witness() => {
+                "this witness has no log yet. It gets one only at feature level 2, not in a \
+                 catalog, and, if it has a vote, when all full members are up to date"
+                    .to_string()
+            }
+            _ if self.cx.is_witness() && applied < committed => format!(
+                "this witness has the log up to index {applied} of {committed}, and can skip \
+                 entries only when all full members have them, learners too"
+            ),
             _ if applied < committed => {
                 format!("this node has applied the log up to index {applied} of {committed}")
             }

@@ -87,7 +87,7 @@ impl Quorum<'_> {
                 || voters().any(|voter| reports.has_durable_state(voter));
         }
         self.spare_voters(Some(member)).is_some()
-            && membership.voters().any(|voter| can_lead(voter.raft_id()))
+            && membership.full_voters().any(|voter| can_lead(voter.raft_id()))
     }
 
     /// This leader's diagnosis of a member, worded to follow "node 3".

@@ -26,6 +26,7 @@ impl<C> Diagnosis<'_, C> {
         let grace_ticks = if leads { clock.elections(1) } else { clock.elections(1) / 2 };
         let lasts = |since: Tick| clock.since(since) >= grace_ticks;
         let is_unfit = self.health.leader_transfer.is_stopping()
+            || self.cx.is_witness()
             || self.is_out_of_service()
             || self.machine.loss().is_some()
             || self.machine.comparisons().is_outvoted(self.cx.raft_id())
@@ -96,7 +97,8 @@ pub fn of_successor(roster: &Roster<'_>, voter: RaftId) -> Option<LeaderRank> {
         rank.fitness = LeaderFitness::Fit;
     }
     let is_able = rank.fitness > LeaderFitness::Unfit && rank.reached_voters >= majority;
-    (is_able && roster.can_take_over(voter)).then_some(rank)
+    (is_able && !roster.membership().is_witness(voter) && roster.can_take_over(voter))
+        .then_some(rank)
 }
 
 /// All voters that could take over now.

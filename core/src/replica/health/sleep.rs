@@ -94,6 +94,7 @@ impl<C> Diagnosis<'_, C> {
             || roster.common_feature_level(&self.cx.options) > roster.membership().feature_level;
         self.machine.applied() == consensus.last_index()
             && !self.machine.is_replaying_keys()
+            && !(self.cx.is_witness() && consensus.log().compacted_index() < self.released_index())
             && self.calls.is_idle()
             && consensus.is_idle(outbox)
             && self.changes.is_empty()

@@ -122,7 +122,7 @@ impl Comparisons {
     ) -> Option<u64> {
         let interval = interval_ticks(cx)?;
         let is_settled = self.last_index >= last_user_index.max(1)
-            && roster.membership().raft_ids().all(|id| self.has_hash_of(id, self.last_index))
+            && roster.membership().full_ids().all(|id| self.has_hash_of(id, self.last_index))
             && !self.has_found_difference();
         // One that is due has been put off, because a member is away.
         let next = if self.not_before > cx.now() { self.not_before } else { cx.now() + interval };
@@ -169,10 +169,10 @@ impl Comparisons {
                 && reports.report_of(id).is_some_and(|report| report.impairment.is_none())
         };
         let is_settled = |id| self.has_hash_of(id, self.last_index) && !has_forgotten(id);
-        if self.last_index == 0 || reports.membership().raft_ids().all(is_settled) {
+        if self.last_index == 0 || reports.membership().full_ids().all(is_settled) {
             return false;
         }
-        if !reports.membership().raft_ids().all(|id| reports.is_up_to_date(id)) {
+        if !reports.membership().full_ids().all(|id| reports.is_up_to_date(id)) {
             // Reset the backoff: the member may respond once it is back.
             self.repetitions = 0;
             return false;
@@ -211,7 +211,7 @@ impl Comparisons {
             }
         };
         self.on_hash(cx, members, cx.raft_id(), index, hash);
-        for to in members.membership().raft_ids() {
+        for to in members.membership().full_ids() {
             self.send_hash(cx, members, to, index, false);
         }
         self.ask_at = Some(cx.now() + interval_ticks(cx).unwrap_or(0).div_ceil(2));
@@ -240,7 +240,7 @@ impl Comparisons {
     pub fn ask_for_hashes<C>(&mut self, cx: &mut Context<C>, members: &Members) {
         let has_hash = |member| self.has_hash_of(member, self.last_index);
         // The member whose hash was missing, or differed, may have been removed.
-        let is_complete = self.ask_at.is_some() && members.membership().raft_ids().all(has_hash);
+        let is_complete = self.ask_at.is_some() && members.membership().full_ids().all(has_hash);
         let verdict_count = self.verdicts.len();
         self.verdicts.retain(|member, _| members.membership().get(*member).is_some());
         if is_complete || self.verdicts.len() < verdict_count {
@@ -250,7 +250,7 @@ impl Comparisons {
             return;
         }
         let wait_ticks = retry_ticks(interval_ticks(cx).unwrap_or(0), self.requests);
-        for member in members.membership().raft_ids() {
+        for member in members.membership().full_ids() {
             if !self.has_hash_of(member, self.last_index) {
                 self.send_hash(cx, members, member, self.last_index, true);
                 self.ask_at = Some(cx.now() + wait_ticks);
@@ -275,7 +275,7 @@ impl Comparisons {
     }
 
     fn compare_all<C>(&mut self, cx: &mut Context<C>, members: &Members) {
-        let raft_ids: Vec<RaftId> = members.membership().raft_ids().collect();
+        let raft_ids: Vec<RaftId> = members.membership().full_ids().collect();
         for index in self.hashes.keys().copied().collect::<Vec<Index>>() {
             for node_id in
                 self.compare(index, &raft_ids).into_iter().filter_map(|id| members.node_of(id))

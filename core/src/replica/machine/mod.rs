@@ -63,6 +63,9 @@ enum MachineStatus {
         index_max: Index,
     },
     Open,
+    /// A witness has none. It counts as open, but never has a state, and an entry counts as applied
+    /// once it is committed.
+    Absent,
     /// It receives no more work, but the replica still votes and acknowledges. With `is_given_up`,
     /// the log may be compacted without a snapshot: see `released_log.rs`.
     Failed {
@@ -88,6 +91,20 @@ impl MachineStatus {
 }
 
 impl MachineTracker {
+    pub fn new(is_witness: bool) -> MachineTracker {
+        let status = if is_witness { MachineStatus::Absent } else { MachineStatus::default() };
+        MachineTracker { status, ..MachineTracker::default() }
+    }
+
+    /// Lets an absent state machine pass over the log up to `index`. Returns whether it is absent.
+    fn pass_over(&mut self, index: Index) -> bool {
+        let is_absent = matches!(self.status, MachineStatus::Absent);
+        if is_absent {
+            self.queue = ApplyQueue::new(index, index);
+        }
+        is_absent
+    }
+
     /// The replica starts from a log that is committed up to `commit` and ends at `last_index`.
     /// `interrupted` is a snapshot that was being restored when the node stopped.
     pub fn resume<C>(
@@ -96,6 +113,9 @@ impl MachineTracker {
         (commit, last_index): (Index, Index),
         interrupted: Option<(Uuid, Index)>,
     ) {
+        if self.pass_over(commit) {
+            return;
+        }
         // A state machine that the log has never seen was given no entries. At most it was
         // restored, and that is repeated.
         let restored_to = interrupted.map_or(0, |(_, index)| index);
@@ -116,7 +136,7 @@ impl MachineTracker {
     }
 
     pub fn is_open(&self) -> bool {
-        matches!(self.status, MachineStatus::Open)
+        matches!(self.status, MachineStatus::Open | MachineStatus::Absent)
     }
 
     pub fn failure(&self) -> Option<&Error> {
@@ -132,7 +152,7 @@ impl MachineTracker {
 
     /// Whether it is open, and has the state that the entries handed to it lead to.
     pub fn has_state(&self) -> bool {
-        self.is_open() && !self.restore.is_pending()
+        matches!(self.status, MachineStatus::Open) && !self.restore.is_pending()
     }
 
     /// The state machine has applied everything up to here.
@@ -191,6 +211,7 @@ impl MachineTracker {
 
     pub fn on_committed(&mut self, entries: &[Entry]) {
         self.queue.accept_committed(entries);
+        self.pass_over(self.applying());
     }
 
     /// Takes the state machine out of service. Returns `error`, with the entries at which it

@@ -45,7 +45,8 @@ pub fn released_index(meta: &Meta, reports: &Reports<'_>, member: RaftId) -> Ind
 /// state machines.
 fn kept_by_majority(meta: &Meta, reports: &Reports<'_>) -> Index {
     let membership = reports.membership();
-    if membership.is_joint() {
+    // A witness does not know which states have the effect of a skipped entry.
+    if membership.is_joint() || meta.is_witness {
         return 0;
     }
     let applied_by = |member: &MemberRecord| {
@@ -57,7 +58,7 @@ fn kept_by_majority(meta: &Meta, reports: &Reports<'_>) -> Index {
         let is_repaired = report.applied_index >= meta.repaired_index;
         (is_repaired && !report.impairment.is_some_and(is_useless)).then_some(report.applied_index)
     };
-    let mut applied: Vec<Index> = membership.voters().filter_map(applied_by).collect();
+    let mut applied: Vec<Index> = membership.full_voters().filter_map(applied_by).collect();
     applied.sort_by(|left, right| right.cmp(left));
     let by_majority = applied.get(membership.voters().count() / 2).copied().unwrap_or(0);
     by_majority.min(reports.consensus.log().compacted_index())

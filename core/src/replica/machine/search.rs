@@ -96,7 +96,7 @@ impl StateSearch {
         let asked = self.asked;
         let clock = roster.clock;
         let grace_ticks = clock.elections(TIMEOUT_ELECTIONS << self.silent_count.min(10));
-        let others = roster.membership().members.iter().filter(|member| {
+        let others = roster.membership().full_members().filter(|member| {
             let is_reachable = roster.peers().dial_failure(member.node_id).is_none();
             member.raft_id() != roster.own_id && (is_reachable || roster.answers(member.raft_id()))
         });

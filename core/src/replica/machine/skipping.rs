@@ -75,16 +75,22 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
     }
     // They would all give up their state, and depend on the few that have failed.
     let counts = |voter| counts_as_applied(reports, voter, index);
-    if membership.is_majority(|voter| counts(voter) && reports.answers(voter)) {
+    let is_majority = |counts: &dyn Fn(RaftId) -> bool| {
+        let counted = membership.full_voters().filter(|voter| counts(voter.raft_id()));
+        // A witness has gone on with those that have applied the entry, and so breaks a tie.
+        let tiebreaker = usize::from(membership.voters().any(|voter| voter.is_witness));
+        2 * counted.count() + tiebreaker > membership.full_voters().count()
+    };
+    if is_majority(&|voter| counts(voter) && reports.answers(voter)) {
         return refuse(format!(
             "entry {index} cannot be skipped: a majority has applied it. Give the members that \
              have failed a program that can apply it, or start each on an empty directory once \
              its health has `can_stop`"
         ));
     }
-    if membership.is_majority(counts) {
+    if is_majority(&counts) {
         let is_silent = |it: &&MemberRecord| counts(it.raft_id()) && !reports.answers(it.raft_id());
-        let node_id = membership.voters().find(is_silent).map_or(0, |member| member.node_id);
+        let node_id = membership.full_voters().find(is_silent).map_or(0, |member| member.node_id);
         return refuse(format!(
             "entry {index} cannot be skipped now: node {node_id} does not answer, and with it a \
              majority may have applied the entry. Start that node, or repeat the call after \
@@ -173,7 +179,7 @@ impl MachineTracker {
         failed_entry: Option<Index>,
     ) -> Result<()> {
         // Up to the repaired index, it was noticed before the last start.
-        if since <= cx.meta.repaired_index {
+        if since <= cx.meta.repaired_index || cx.is_witness() {
             return Ok(());
         }
         let Some(index) = next.first_new_skip(before) else { return Ok(()) };

@@ -266,7 +266,9 @@ impl MachineTracker {
     /// A snapshot replaces the log. `durable_with` is that of [`RestoreState::Recording`].
     pub fn on_log_replaced(&mut self, snapshot: SnapshotMeta, durable_with: Option<Ticket>) {
         self.queue.jump(snapshot.index);
-        self.record(snapshot, durable_with);
+        if !self.pass_over(snapshot.index) {
+            self.record(snapshot, durable_with);
+        }
     }
 
     fn record(&mut self, snapshot: SnapshotMeta, durable_with: Option<Ticket>) {
@@ -381,7 +383,7 @@ const WAITS: &str = "the replica waits for a snapshot of another member";
 
 /// Whether no other member has a state to send. The survivors of a recovery get theirs from here.
 fn is_only_holder<C>(cx: &Context<C>, membership: &Membership) -> bool {
-    membership.members.iter().all(|member| member.raft_id() == cx.raft_id() || member.awaits_vote)
+    membership.full_members().all(|member| member.raft_id() == cx.raft_id() || member.awaits_vote)
 }
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {

@@ -71,6 +71,11 @@ enum Voters {
 impl<C> PendingChange<C> {
     /// The steps with their members named, and the next entry for them.
     fn plan(&self, membership: &Membership) -> Result<(Vec<Change>, ChangePlan)> {
+        let voters = membership.members.iter().filter(|it| it.is_or_becomes_voter()).count();
+        if self.request.voters_max.is_some_and(|max| voters as u64 >= max) {
+            let message = format!("the group has {voters} voters already");
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
         let steps = match self.call {
             Some(_) => targets::resolve(membership, &self.request.steps)?,
             // An automatic change names members, and ends with the membership that it is for.

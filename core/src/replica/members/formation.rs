@@ -7,6 +7,9 @@
 //!
 //! They also exchange their `machine_version`, so that the lowest is in force from the first entry.
 //!
+//! A witness takes part in the exchange, but needs no state, and does not begin the log. It joins
+//! when a member addresses it, like one that was added.
+//!
 //! A member stores no incarnation until it knows how the group begins (`bootstrap.rs`). An
 //! operator's [`BootstrapChoice`] of that travels with the messages, and a member that hears of a
 //! later one begins again. Only a member that has not stored all incarnations accepts one from an
@@ -18,12 +21,15 @@ use raft::eraftpb::MessageType;
 
 use super::bootstrap::Bootstrap;
 use super::roster::Roster;
+use super::witness;
 use super::{initial_members, tombstone, Members};
 use crate::deliberate::{is_on, Bug};
 use crate::options::{InitialMember, NodeOptions};
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::membership::{ConfiguredRole, MachineVersion, MemberRecord, Membership};
+use crate::replica::data::membership::{
+    check_witnesses, ConfiguredRole, MachineVersion, MemberRecord, Membership,
+};
 use crate::replica::data::meta::{
     formation_id, have_same_members, members_digest, FounderVersions, Meta,
 };
@@ -31,13 +37,17 @@ use crate::replica::data::snapshot::Fetched;
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
-use crate::types::message::{BootstrapChoice, Envelope, PeerIdentity, PeerMessage, PeerRefusal};
+use crate::types::ids::{GroupId, NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
+use crate::types::message::{
+    BootstrapChoice, Envelope, MemberKind, PeerIdentity, PeerMessage, PeerRefusal,
+};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there";
 const WIPED: &str = "was wiped while the group formed";
 const OTHER_LIST: &str = "the nodes were given different lists of initial members";
+const OTHER_KIND: &str = "one initial member runs a store or a catalog, and another a program's \
+    own state machine. Beside that, `raftctl serve` needs --witness";
 const OTHER_STATE: &str = "not all initial members begin with the same backup: give each of them \
     the same `restore_from`, or choose one with `raftctl restore`";
 
@@ -126,12 +136,14 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
     Unformed::Forming(Box::new(forming))
 }
 
-/// Whether a group that is still forming starts again with other initial members. It may until this
-/// member has stored the incarnations of all, since no member can have formed the group before.
+/// Whether a group that is still forming starts again with other initial members, or this one as
+/// another kind. It may until this member has stored the incarnations of all, since no member can
+/// have formed the group before.
 pub fn may_restart_formation<C>(cx: &Context<C>) -> bool {
     let meta = &cx.meta;
     let nodes = listed_nodes(cx);
-    let is_another = !nodes.is_empty() && nodes != meta.initial_nodes;
+    let is_another =
+        !nodes.is_empty() && (nodes != meta.initial_nodes || meta.is_witness != cx.is_witness());
     let is_unformed = meta.formation.is_nil() && meta.stored.len() < meta.initial_nodes.len();
     is_another && is_unformed && meta.incarnation == cx.options.incarnation
 }
@@ -160,7 +172,9 @@ impl Forming {
             options.restore_from.is_some() || options.backup_to.is_some() && !has_agreed;
         match number {
             0 if needs_archive && !ignores_archives => self.bootstrap.fetch(None),
-            1.. if !backup.is_empty() => self.bootstrap.fetch(Some(backup.clone())),
+            1.. if !backup.is_empty() && !cx.is_witness() => {
+                self.bootstrap.fetch(Some(backup.clone()))
+            }
             _ => {
                 self.bootstrap.set_known();
                 self.take_part(cx);
@@ -196,7 +210,8 @@ impl Forming {
         meta.versions.clear();
         let machine_version = cx.options.group.machine_version;
         let feature_level = cx.options.feature_level;
-        meta.set_versions(raft_id, FounderVersions { machine_version, feature_level });
+        let is_witness = cx.options.group.witness;
+        meta.set_versions(raft_id, FounderVersions { machine_version, feature_level, is_witness });
         self.store(cx);
     }
 
@@ -205,7 +220,9 @@ impl Forming {
     /// **Errors**: `GroupExists` if a member may have formed the group.
     pub fn choose<C>(&mut self, cx: &mut Context<C>, backup: String) -> Result<()> {
         let group = cx.group_id();
-        let why = if self.is_left_out() {
+        let why = if cx.is_witness() {
+            "has a witness on this node: ask a full member"
+        } else if self.is_left_out() {
             "exists on other nodes, and is left as it is"
         } else if self.has_stored_all(cx) {
             "may exist, since its initial members have agreed on how it begins"
@@ -297,6 +314,7 @@ impl Forming {
             answer_wanted,
             machine_version,
             feature_level,
+            kind,
             ..
         } = &envelope.body
         else {
@@ -330,13 +348,25 @@ impl Forming {
             }
             return;
         }
-        if *members != self.digest {
-            return self.refuse(cx, peer, from, OTHER_STATE);
+        let is_witness = *kind == MemberKind::Witness;
+        if !is_witness && !cx.is_witness() {
+            if *members != self.digest {
+                return self.refuse(cx, peer, from, OTHER_STATE);
+            }
+            if *kind != kind_of(cx) && *feature_level > 0 {
+                return self.refuse(cx, peer, from, OTHER_KIND);
+            }
+        }
+        // A member that has restarted its formation may have a different version than before.
+        let versions = FounderVersions {
+            machine_version: *machine_version,
+            feature_level: *feature_level,
+            is_witness,
+        };
+        if let Err(reason) = self.check_witnesses(cx, from, versions) {
+            return self.refuse(cx, peer, from, reason);
         }
         let is_new = cx.meta.stored.insert(from, peer.incarnation).is_none();
-        // A member that has restarted its formation may have a different version than before.
-        let versions =
-            FounderVersions { machine_version: *machine_version, feature_level: *feature_level };
         let is_changed = cx.meta.set_versions(from, versions);
         if is_new || is_changed {
             self.store(cx);
@@ -356,6 +386,22 @@ impl Forming {
         if *answer_wanted && has_news && !self.durable.is_empty() {
             send_incarnations(cx, (from, peer.node_id), self.digest, &self.durable, false);
         }
+    }
+
+    /// Why the initial member `from` cannot form a group with those that are stored.
+    fn check_witnesses<C>(
+        &self,
+        cx: &Context<C>,
+        from: RaftId,
+        theirs: FounderVersions,
+    ) -> std::result::Result<(), &'static str> {
+        if cx.is_witness() {
+            witness::check_supported(cx, theirs.feature_level)?;
+        } else if theirs.is_witness {
+            witness::check_supported(cx, cx.options.feature_level)?;
+        }
+        let others = cx.meta.initial_witnesses().filter(|witness| *witness != from).count();
+        check_witnesses(self.members.len(), others + usize::from(theirs.is_witness))
     }
 
     /// A member that forms the group does not have it, whatever it has said before.
@@ -405,7 +451,8 @@ impl Forming {
     /// A peer has sent a message in `formation`. If that follows from the incarnations stored here,
     /// the peer knows that all members have stored them. Returns whether it does.
     pub fn on_formed_peer<C>(&mut self, cx: &Context<C>, formation: Uuid) -> bool {
-        let is_same = self.durable.len() == self.members.len() && self.id(cx) == formation;
+        let has_all = self.durable.len() == self.members.len();
+        let is_same = has_all && !cx.is_witness() && self.id(cx) == formation;
         if is_same {
             self.complete.extend(initial_raft_ids().take(self.members.len()));
         }
@@ -419,10 +466,14 @@ impl Forming {
     pub fn finish<C>(&self, cx: &mut Context<C>) -> Result<Option<Membership>> {
         let is_awaited = || self.incomplete(cx.raft_id()).next().is_some();
         let lacks_some = self.durable.len() < self.members.len();
-        if lacks_some || is_awaited() && !is_on(Bug::FormBeforeAllHaveStoredAll) {
+        if lacks_some || cx.is_witness() || is_awaited() && !is_on(Bug::FormBeforeAllHaveStoredAll)
+        {
             return Ok(None);
         }
         let mut membership = self.membership(initial_versions(cx));
+        for member in &mut membership.members {
+            member.is_witness = cx.meta.versions_of(member.raft_id()).is_witness;
+        }
         // An operator chooses a beginning, even an empty one, because the group has existed before.
         let is_chosen = cx.meta.choice.number > 0 && !is_on(Bug::StartEmptyWithoutAPredecessor);
         membership.has_predecessor = cx.options.initial_state.is_some() || is_chosen;
@@ -432,7 +483,12 @@ impl Forming {
     }
 
     fn id<C>(&self, cx: &Context<C>) -> Uuid {
-        formation_id(cx.meta.members, &self.durable, initial_versions(cx))
+        formation_id(
+            cx.meta.members,
+            &self.durable,
+            initial_versions(cx),
+            cx.meta.initial_witnesses(),
+        )
     }
 
     fn membership(&self, versions: FounderVersions) -> Membership {
@@ -455,6 +511,9 @@ impl Forming {
                 None if cause.is_empty() && self.unprepared.contains(&raft_id) => {
                     format!("node {node_id} takes no part yet: its health says why")
                 }
+                None if cause.is_empty() => format!(
+                    "node {node_id} at {address} has not been reached, or has not started this group"
+                ),
                 _ => format!("node {node_id} at {address} has not been reached{cause}"),
             }
         });
@@ -511,9 +570,9 @@ pub(super) fn first_membership<'a>(
 
 /// The initial member that campaigns at once, so that a new group need not wait for an election
 /// timeout. It differs between groups, so that the nodes share the leadership.
-pub fn first_candidate<C>(cx: &Context<C>) -> RaftId {
-    let count = cx.meta.initial_nodes.len().max(1) as u64;
-    initial_raft_id((cx.group_id().wrapping_sub(1) % count) as usize)
+pub fn first_candidate(group_id: GroupId, membership: &Membership) -> Option<RaftId> {
+    let count = membership.full_ids().count().max(1) as u64;
+    membership.full_ids().nth((group_id.wrapping_sub(1) % count) as usize)
 }
 
 /// The versions that are in force from the first entry on.
@@ -531,6 +590,7 @@ pub(super) fn not_below_backup<C>(cx: &Context<C>, versions: FounderVersions) ->
     FounderVersions {
         machine_version: versions.machine_version.max(backup.machine_version),
         feature_level: versions.feature_level.max(backup.feature_level),
+        ..versions
     }
 }
 
@@ -552,6 +612,14 @@ fn any_incarnation_of(node_id: NodeId) -> PeerIdentity {
     PeerIdentity { node_id, incarnation: Uuid::NIL }
 }
 
+fn kind_of<C>(cx: &Context<C>) -> MemberKind {
+    match (cx.is_witness(), cx.options.is_built_in) {
+        (true, _) => MemberKind::Witness,
+        (false, true) => MemberKind::BuiltIn,
+        (false, false) => MemberKind::Program,
+    }
+}
+
 fn send_incarnations<C>(
     cx: &mut Context<C>,
     (to, node_id): (RaftId, NodeId),
@@ -567,6 +635,7 @@ fn send_incarnations<C>(
         answer_wanted,
         machine_version: cx.meta.versions_of(cx.raft_id()).machine_version,
         feature_level: cx.meta.versions_of(cx.raft_id()).feature_level,
+        kind: kind_of(cx),
     };
     cx.send_as(Uuid::NIL, cx.raft_id(), (any_incarnation_of(node_id), to), body);
 }

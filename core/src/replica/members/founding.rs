@@ -70,7 +70,8 @@ pub fn proceed<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
         return Ok(Unformed::Fetching(bootstrap));
     }
     // The leader learns later, from heartbeat responses, which feature level the members support.
-    let versions = FounderVersions { machine_version: charter.machine_version, feature_level: 0 };
+    let versions =
+        FounderVersions { machine_version: charter.machine_version, ..FounderVersions::default() };
     let mut membership = first_membership(founders, not_below_backup(cx, versions));
     membership.has_predecessor = backup.is_some();
     membership.check_machine_version(cx.options.group.machine_version)?;

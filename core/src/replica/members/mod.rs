@@ -21,6 +21,7 @@ mod step;
 pub mod succession;
 mod targets;
 pub mod tombstone;
+pub mod witness;
 
 use std::collections::VecDeque;
 
@@ -320,6 +321,7 @@ fn log_differences(group: GroupId, index: Index, before: &Membership, next: &Mem
         let what = match before.get(member.raft_id()) {
             None => format!("was added as a {role}, at {address}"),
             Some(before) if before.role != member.role => format!("is a {role} now"),
+            Some(before) if before.is_witness != member.is_witness => "is a witness".to_string(),
             Some(before) if before.address != *address => format!("has moved to {address}"),
             Some(_) => continue,
         };

@@ -96,7 +96,7 @@ impl Readiness {
             let is_demoted = reports.membership().is_voter(id) && !next.is_voter(id);
             (is_demoted || next.get(id).is_none()) && !is_lost(member)
         };
-        let leaving = reports.membership().members.iter().find(may_have_it)?;
+        let leaving = reports.membership().full_members().find(may_have_it)?;
         Some(format!(
             "node {} may have the last usable snapshot: node {} has none, and no other voter that \
              the group would have is known to have one",

@@ -80,9 +80,12 @@ impl Succession {
     /// ones, so no entry or snapshot in its log names them.
     fn assign_members(&self, membership: &mut Membership, meta: &Meta) -> Result<()> {
         let version = membership.machine_version();
+        let witnesses = membership.members.iter().filter(|it| it.is_witness);
+        let witnesses = Vec::from_iter(witnesses.map(MemberRecord::identity));
         let member = |raft_id, site: &Site, role| {
             let mut member = MemberRecord::new(raft_id, site.identity(), &site.address, role);
             member.machine_version = version;
+            member.is_witness = witnesses.contains(&site.identity());
             member
         };
         membership.members = vec![member(meta.raft_id, &self.source, ConfiguredRole::Voter)];
@@ -153,6 +156,7 @@ impl HeldGroup {
         let Meta { raft_id, formation, generation, successor, last_user_index, .. } = meta;
         let has_stored_keys = meta.keyless_index.is_some_and(|it| it < group.compacted_index);
         let needs_snapshot = group.compacted_index > FORMATION_INDEX
+            && !meta.is_witness
             && (last_user_index.is_none() || has_stored_keys);
         let is_catalog = meta.catalog == group.group_id;
         let restoring = group.unrestored.filter(|(snapshot, _)| !snapshot.is_nil());
@@ -184,7 +188,8 @@ impl HeldGroup {
     /// Whether this node is a voter, and not the only member.
     pub fn votes_with_others(&self) -> bool {
         let is_own_vote = |member: &status::Member| {
-            member.raft_id == self.raft_id.raw() && member.role == status::MemberRole::Voter
+            member.raft_id == self.raft_id.raw()
+                && matches!(member.role, status::MemberRole::Voter | status::MemberRole::Witness)
         };
         self.members.len() > 1 && self.members.iter().any(is_own_vote)
     }

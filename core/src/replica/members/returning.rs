@@ -8,14 +8,17 @@
 //!
 //! Until then the old member keeps its vote and gets its messages. Its directory may come back:
 //! perhaps the node was only started without its volume.
+//!
+//! A witness that leads begins none of these changes, since it may lack the program's options.
 
 use super::changes::ChangeHandler;
 use super::roster::Roster;
+use super::witness;
 use crate::deliberate::{is_on, Bug};
 use crate::options::GroupOptions;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::conf_change::ConfChange;
+use crate::replica::data::conf_change::{plan, ConfChange};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::RaftId;
@@ -26,7 +29,8 @@ pub fn needs_introduction<C>(cx: &Context<C>, roster: &Roster<'_>) -> bool {
     let membership = roster.membership();
     let options = &cx.options.group;
     let differs = |own: &MemberRecord| {
-        own.text != options.member_text || own.machine_version != options.machine_version
+        own.text != options.member_text
+            || own.machine_version != options.machine_version && !options.witness
     };
     // An old member may have been removed since the last introduction, or have been silent then.
     let version = membership.machine_version();
@@ -35,7 +39,7 @@ pub fn needs_introduction<C>(cx: &Context<C>, roster: &Roster<'_>) -> bool {
         id == roster.own_id || report.is_some_and(|it| it.machine_version > version)
     };
     let is_held_back =
-        membership.common_machine_version() > version && membership.raft_ids().all(runs_newer);
+        membership.common_machine_version() > version && membership.full_ids().all(runs_newer);
     roster.own_member().is_some_and(differs) || roster.leads() && is_held_back
 }
 
@@ -47,7 +51,9 @@ impl<C> ChangeHandler<'_, C> {
         let is_known = members.iter().any(|member| member.incarnation() == incarnation);
         // If another one answers, two processes use this node id, and an operator must stop one.
         let answers = members.iter().any(|member| self.reports().answers(member.raft_id()));
-        let is_allowed = self.consensus.leads() && !self.cx.options.group.refuse_emptied_nodes;
+        let is_allowed = self.consensus.leads()
+            && !self.cx.options.group.refuse_emptied_nodes
+            && !self.cx.is_witness();
         if !is_allowed || is_known || answers {
             return;
         }
@@ -90,6 +96,9 @@ impl<C> ChangeHandler<'_, C> {
     pub fn on_member_forgotten(&mut self, raft_id: RaftId) {
         let membership = self.members.membership();
         let (Some(member), Ok(())) = (membership.get(raft_id), self.check_idle()) else { return };
+        if self.cx.is_witness() {
+            return;
+        }
         let takes_back = !self.cx.options.group.refuse_emptied_nodes;
         let entry = ConfChange::mark_lost(membership, raft_id, takes_back);
         if self.consensus.propose_configuration(&entry).is_some() {
@@ -109,6 +118,9 @@ impl<C> ChangeHandler<'_, C> {
         // A new leader cannot tell yet which members are silent.
         let leads_since = self.members.peers().leads_since();
         let Some(since) = leads_since.filter(|at| self.cx.clock.has_lasted(*at)) else { return };
+        if self.cx.is_witness() {
+            return;
+        }
         let members = self.members.membership().members.iter();
         let successions = members.filter_map(|member| self.succession(member));
         for steps in successions
@@ -155,7 +167,7 @@ impl<C> ChangeHandler<'_, C> {
     }
 
     /// The change with which the former voters of a recovered group that have its state get their
-    /// votes back.
+    /// votes back. A witness follows them, when all full members have it.
     fn former_voters_change(&self) -> Option<Vec<Change>> {
         let reports = self.reports();
         let is_due = |member: &&MemberRecord| {
@@ -164,8 +176,16 @@ impl<C> ChangeHandler<'_, C> {
                 && reports.can_take_over(member.raft_id())
         };
         let due = reports.membership().members.iter().filter(is_due);
-        let steps = Vec::from_iter(due.map(|it| Change::promote(it.node_id).of(it.incarnation())));
-        (!steps.is_empty()).then_some(steps)
+        let promote = |it: &MemberRecord| Change::promote(it.node_id).of(it.incarnation());
+        let steps = Vec::from_iter(due.map(promote));
+        if !steps.is_empty() {
+            return Some(steps);
+        }
+        let membership = reports.membership();
+        let mut witnesses = membership.members.iter().filter(|it| it.is_witness && it.awaits_vote);
+        let steps = vec![promote(witnesses.find(|it| reports.can_take_over(it.raft_id()))?)];
+        let is_next = !membership.full_members().any(|it| it.awaits_vote);
+        (is_next && plan(membership, &steps).is_ok()).then_some(steps)
     }
 
     /// The change with which a learner takes the vote of a member that has been away for too long.
@@ -181,6 +201,7 @@ impl<C> ChangeHandler<'_, C> {
         })?;
         let next = membership.members.iter().find(|member| {
             !member.is_or_becomes_voter()
+                && (away.is_witness || !witness::is_witness(&reports, member.raft_id()))
                 && reports
                     .report_of(member.raft_id())
                     .is_some_and(|report| report.impairment.is_none())
@@ -235,7 +256,7 @@ impl<C> ChangeHandler<'_, C> {
         let membership = self.members.membership();
         // The membership is not enough: a program may have been downgraded since it was introduced.
         let running = |id| reports.report_of(id).map_or(0, |r| r.machine_version);
-        let version_max = membership.raft_ids().map(running).min().unwrap_or(0);
+        let version_max = membership.full_ids().map(running).min().unwrap_or(0);
         let rises =
             membership.common_machine_version().min(version_max) > membership.machine_version();
         let differs =

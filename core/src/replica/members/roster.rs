@@ -206,7 +206,8 @@ impl Reports<'_> {
     /// Whether a member answers, and has its state durably.
     pub fn has_durable_state(&self, raft_id: RaftId) -> bool {
         self.report_of(raft_id).is_some_and(|report| {
-            !self.has_lost_snapshot(raft_id)
+            report.witness.is_none()
+                && !self.has_lost_snapshot(raft_id)
                 && !report.impairment.is_some_and(Impairment::lacks_state)
         })
     }

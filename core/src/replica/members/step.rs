@@ -7,6 +7,7 @@
 use super::changes::ChangeHandler;
 use super::initial_members;
 use super::readiness::Readiness;
+use super::witness;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::conf_change::{plan, ChangePlan, ConfChange};
 use crate::replica::data::membership::{ConfiguredRole, Membership};
@@ -115,9 +116,11 @@ impl<C> ChangeHandler<'_, C> {
         let entry = match plan(self.members.membership(), steps)? {
             ChangePlan::AddLearners(entry) => entry,
             ChangePlan::All(entry, next) => {
+                witness::check_new_witnesses(self.cx, &self.reports(), &next)?;
                 if !steps.iter().any(|step| step.force) {
                     readiness.check(&self.reports(), &next, &self.failing_recipients)?;
                 }
+                witness::check_full_voters(&self.reports(), &next)?;
                 self.pause_leaving_members(&next)?;
                 entry
             }

@@ -18,6 +18,7 @@ use crate::types::charter::Site;
 use crate::types::error::Result;
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::report::MemberReport;
 
 /// The index in the request of a member that has no log of the formation.
 pub const WITHOUT_LOG: Index = 0;
@@ -61,19 +62,25 @@ pub fn connect<C>(cx: &mut Context<C>, group: &RecoveredGroup) -> Result<()> {
     Ok(())
 }
 
-/// Handles a message to a fenced replica, and `can_restore` a state.
+/// Handles a message to a fenced replica that `can_restore` a state. A witness sends its `report`
+/// in place of the request.
 pub fn on_message<C>(
     cx: &mut Context<C>,
     peer: PeerIdentity,
     envelope: &Envelope,
     can_restore: bool,
+    report: MemberReport,
 ) {
     if envelope.formation != cx.meta.successor || cx.meta.is_source() {
         return cx.drop_message("this replica has left its formation in a recovery");
     }
-    let is_heartbeat = matches!(envelope.body, PeerMessage::Heartbeat { .. });
-    if is_heartbeat && !tombstone::refuses(cx, peer, envelope) && can_restore {
-        let request = PeerMessage::StateWanted { index: WITHOUT_LOG };
+    let PeerMessage::Heartbeat { term, .. } = envelope.body else { return };
+    if !tombstone::refuses(cx, peer, envelope) && can_restore {
+        let request = if cx.is_witness() {
+            PeerMessage::WakeUp { term, report: Box::new(report) }
+        } else {
+            PeerMessage::StateWanted { index: WITHOUT_LOG }
+        };
         cx.send_as(envelope.formation, envelope.to, (peer, envelope.from), request);
     }
 }

@@ -14,7 +14,7 @@ use crate::replica::data::held_log::LogPart;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::machine::MachineTracker;
-use crate::replica::members::{Members, Roster};
+use crate::replica::members::{witness, Members, Roster};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
 use crate::types::message::PeerMessage;
 
@@ -71,7 +71,9 @@ impl<C> SnapshotHandler<'_, C> {
     /// The snapshot for a member must contain the newest membership: raft-rs refuses one that does
     /// not name the recipient.
     fn want_for_member(&mut self, index: Index) {
-        self.snapshots.want(Some(index.max(self.members.changed_at())));
+        if !self.cx.is_witness() {
+            self.snapshots.want(Some(index.max(self.members.changed_at())));
+        }
     }
 
     /// Gives a new id to the state that the state machine reaches with the work that it has now.
@@ -242,6 +244,17 @@ impl<C> SnapshotHandler<'_, C> {
         }
     }
 
+    /// A witness drops the entries that the leader has released. Called at every tick.
+    pub fn compact_witness(&mut self, released_index: Index) {
+        let compacted = self.consensus.log().compacted_index();
+        let held = self.machine.applying().min(self.consensus.persisted_index());
+        let index = released_index.min(held);
+        let is_held_back = index <= compacted && compacted < held;
+        let since = self.snapshots.held_back_since.unwrap_or(self.cx.now());
+        self.snapshots.held_back_since = is_held_back.then_some(since);
+        self.compact_to(index);
+    }
+
     /// Gives up the state once the log is twice as long as the options allow or the node's budget
     /// needs it, or at once if the options set no length. See `machine/released_log.rs`.
     fn check_log_of_failed_machine(&mut self) {
@@ -283,6 +296,9 @@ impl<C> SnapshotHandler<'_, C> {
     /// then the log. This avoids blocking an in-memory state machine for another snapshot.
     fn serve_new_member(&mut self) {
         let Some((to, index_min)) = self.consensus.log_mut().take_unnamed() else { return };
+        if self.is_witness(to) {
+            return;
+        }
         match self.consensus.send_older_snapshot(to) {
             Some(snapshot) => self.send(to, self.consensus.term(), &snapshot),
             None => self.want_for_member(index_min),
@@ -313,8 +329,12 @@ impl<C> SnapshotHandler<'_, C> {
         }
     }
 
+    fn is_witness(&self, member: RaftId) -> bool {
+        witness::is_witness(&Roster::new(self.cx, self.consensus, self.members), member)
+    }
+
     fn send(&mut self, to: RaftId, term: Term, snapshot: &SnapshotMeta) {
-        if self.snapshots.transfers.is_paused(to, self.cx.now()) {
+        if self.snapshots.transfers.is_paused(to, self.cx.now()) || self.is_witness(to) {
             // raft-rs tries again after the next heartbeat.
             return self.consensus.report_snapshot(to, false);
         }

@@ -46,6 +46,8 @@ pub struct Snapshots<C> {
     first: Option<SnapshotMeta>,
     /// The index of the last snapshot that did not fit into the store, and the warning about it.
     refused: Option<(Index, Error)>,
+    /// Since when this witness has had committed entries, and could drop none.
+    held_back_since: Option<Tick>,
 }
 
 impl<C> Snapshots<C> {
@@ -60,6 +62,7 @@ impl<C> Snapshots<C> {
             transfers: TransferTracker::default(),
             first: None,
             refused: None,
+            held_back_since: None,
         }
     }
 
@@ -75,6 +78,9 @@ impl<C> Snapshots<C> {
         stored: Option<SnapshotMeta>,
     ) -> Result<()> {
         self.log_size = LogSize::recover(cx, log, commit_index)?;
+        if cx.is_witness() {
+            return Ok(());
+        }
         self.schedule.start(cx, log.compacted_index());
         let Some(stored) = stored else { return Ok(()) };
         if cx.has_on_disk_machine() {
@@ -90,6 +96,15 @@ impl<C> Snapshots<C> {
     /// The index of the last snapshot, taken or installed.
     pub fn last_index(&self) -> Index {
         self.schedule.last_index()
+    }
+
+    pub fn held_back_since(&self) -> Option<Tick> {
+        self.held_back_since
+    }
+
+    /// About how large the committed log after `index` is.
+    pub fn log_bytes_after(&self, index: Index) -> u64 {
+        self.log_size.estimate_between(index, Index::MAX)
     }
 
     pub fn next_sequence(&self) -> u64 {
@@ -270,7 +285,9 @@ impl<C> Snapshots<C> {
 
     pub fn on_log_replaced(&mut self, cx: &mut Context<C>, index: Index) {
         self.log_size.reset(index);
-        self.schedule.restart_from(cx, index);
+        if !cx.is_witness() {
+            self.schedule.restart_from(cx, index);
+        }
     }
 
     pub fn on_not_stored(&mut self, index: Index, error: &Error) {

@@ -182,7 +182,8 @@ fn a_refusal_ends_when_the_other_member_has_the_same_list() {
     let problems = world.node(1).replica.as_ref().unwrap().condition().problems;
     assert_eq!(
         problems,
-        [crate::ProblemKind::Forming.with("node 3 at host3:1 has not been reached")]
+        [crate::ProblemKind::Forming
+            .with("node 3 at host3:1 has not been reached, or has not started this group")]
     );
 }
 

@@ -116,6 +116,7 @@ fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
         4 => PeerMessage::ReadIndex { boot, sequence, index: number(chance, last) },
         5 => PeerMessage::ReadRefused { boot, sequence, code: crate::types::error::Code::Busy },
         6 => PeerMessage::Formation {
+            kind: Default::default(),
             members: Uuid::NIL,
             choice: Default::default(),
             incarnation: Uuid([message.from as u8; 16]),

@@ -30,4 +30,5 @@ mod tombstone;
 mod torn;
 mod transcript;
 mod warnings;
+mod witness;
 mod world;

@@ -222,7 +222,10 @@ fn a_forming_group_names_only_the_node_that_is_missing() {
     live(&mut world, 5, &[], &[]);
     assert_eq!(
         only(&world, 1),
-        (ProblemKind::Forming, "node 3 at host3:1 has not been reached".into())
+        (
+            ProblemKind::Forming,
+            "node 3 at host3:1 has not been reached, or has not started this group".into()
+        )
     );
 }
 

@@ -172,6 +172,7 @@ fn message_text(envelope: &Envelope) -> String {
         PeerMessage::StateWanted { index } => format!("StateWanted from {index} on"),
         PeerMessage::NodeHeartbeat(_) => unreachable!("no replica sends one"),
         PeerMessage::Change(message) => format!("{message:?}"),
+        PeerMessage::LogStart { index, .. } => format!("LogStart after {index}"),
         PeerMessage::NoState => "NoState".to_string(),
         PeerMessage::Introduction { text, machine_version } => {
             format!("Introduction {text:?}, version {machine_version}")

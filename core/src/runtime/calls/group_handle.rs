@@ -58,6 +58,8 @@ pub(crate) struct GroupHandle {
     backup_keys: Mutex<Arc<[BackupKey]>>,
     /// If set, calls are refused with the failure in `published`.
     out_of_service: AtomicBool,
+    /// The node asks to be added, and has not been a member since the group started on it.
+    pub(crate) is_joining: AtomicBool,
     pending_count: AtomicUsize,
     pending_bytes: Arc<PendingBytes>,
     /// The part of both that queries take.
@@ -214,6 +216,7 @@ impl GroupHandle {
             is_private: false,
             machine_kind: MachineKind::InMemory,
             out_of_service: AtomicBool::new(false),
+            is_joining: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),
             query_count: AtomicUsize::new(0),
@@ -455,15 +458,16 @@ impl GroupHandle {
         let has_state = condition.as_ref().is_some_and(|it| !it.is_restoring && !it.has_lost_state);
         let serves =
             status.leader.is_some() && status.failure.is_none() && status.applied_index > 0;
-        let fitness = if !has_state || !serves || self.remote_writes.are_refused() {
-            ClientFitness::Unfit
-        } else if self.stuck_query().is_some() {
-            ClientFitness::Impaired
-        } else if problems.problems().iter().all(Problem::is_warning) {
-            ClientFitness::Ready
-        } else {
-            ClientFitness::Impaired
-        };
+        let fitness =
+            if !has_state || !serves || self.options.witness || self.remote_writes.are_refused() {
+                ClientFitness::Unfit
+            } else if self.stuck_query().is_some() {
+                ClientFitness::Impaired
+            } else if problems.problems().iter().all(Problem::is_warning) {
+                ClientFitness::Ready
+            } else {
+                ClientFitness::Impaired
+            };
         (self.generation().max(generation_of(status.formation)), fitness)
     }
 

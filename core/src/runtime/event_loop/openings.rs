@@ -9,6 +9,7 @@ use raft::eraftpb::Entry;
 
 use super::groups::HostedGroup;
 use crate::log::{EntryReader, RecoveredGroup};
+use crate::machine::MachineKind;
 use crate::replica::{Replica, ReplicaOptions, SnapshotMeta};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
@@ -54,6 +55,7 @@ impl Openings {
         }
         let newest = node.snapshots().newest(group.group_id).ok().flatten();
         let catalog = hosted.handle().charter.as_ref().and_then(|it| node.group(it.catalog));
+        let machine_kind = if group.witness { MachineKind::InMemory } else { hosted.queue().kind };
         ReplicaOptions {
             group,
             log_bytes_max,
@@ -64,7 +66,7 @@ impl Openings {
             boot_counter: node.identity().boot_counter,
             feature_level: FEATURE_LEVEL,
             catalog_feature_level: catalog.map_or(0, |it| it.status().feature_level as u32),
-            machine_kind: hosted.queue().kind,
+            machine_kind,
             is_built_in: hosted.handle().is_private,
             stored_snapshot: newest.filter(|newest| !newest.has_only_keys()).map(|newest| {
                 let SnapshotPoint { snapshot, index, term, membership, .. } = newest.point.clone();

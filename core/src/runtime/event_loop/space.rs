@@ -1,7 +1,7 @@
 //! Admits entries before raft-rs sees them, since nothing can be undone afterwards. Tells the
 //! replicas what the log has room for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::budget::LogBudget;
@@ -35,6 +35,9 @@ pub struct SpaceAdmission {
     of_refused: LogAdmission,
     /// The group whose replica was told to use the spare space of a full log.
     exempt: Option<GroupKey>,
+    /// With one, the log counts as full while it still has room for what a leader has in flight.
+    /// The change that replaces an absent member, and so frees the log, comes after that.
+    witnesses: BTreeSet<GroupKey>,
     is_low: bool,
     /// As the replicas were last told.
     compact_after_bytes: u64,
@@ -53,6 +56,7 @@ impl SpaceAdmission {
             admission,
             of_refused: admission,
             exempt: None,
+            witnesses: BTreeSet::new(),
             is_low: false,
             compact_after_bytes: 0,
             budget: LogBudget::default(),
@@ -179,9 +183,13 @@ impl SpaceAdmission {
             return;
         }
         let admission = log.admission(0);
-        let of_refused = log.admission(self.refused_bytes);
+        let mut of_refused = log.admission(self.refused_bytes);
         if of_refused == LogAdmission::Admitted {
             self.refused_bytes = 0;
+        }
+        let in_flight_bytes = log.compact_after_bytes() / 2;
+        if !self.witnesses.is_empty() && log.admission(in_flight_bytes) == LogAdmission::Full {
+            of_refused = LogAdmission::Full;
         }
         let before = (self.admission, self.of_refused);
         let is_low = log.is_space_low();
@@ -230,6 +238,11 @@ impl SpaceAdmission {
     /// The group no longer runs.
     pub fn forget(&mut self, key: GroupKey) {
         self.budget.forget(key);
+        self.witnesses.remove(&key);
+    }
+
+    pub fn add_witness(&mut self, key: GroupKey) {
+        self.witnesses.insert(key);
     }
 
     /// The event that makes a replica refuse a forwarded proposal.

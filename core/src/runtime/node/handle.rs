@@ -258,6 +258,12 @@ impl NodeHandle {
         charter: Option<Arc<Charter>>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
+        if options.witness && (machine.is_private || charter.is_some()) {
+            let message = "a store or a catalog cannot be opened with `witness`. For a witness of \
+                           a store, start an ordinary group with it, or `raftctl serve --witness`";
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
+        let options = options.for_its_kind();
         if options.store_directory.is_some() && !machine.is_private {
             let message = "`store_directory` is only for stores: a state machine of the program \
                            keeps its own files";
@@ -476,6 +482,13 @@ impl NodeHandle {
             return Some(!self.monitor.is_log_full());
         }
         self.monitor.reachable(node_id).map(|(_, has_space)| has_space)
+    }
+
+    /// The option `zone` of a node, as far as this one has heard. `None` if it has none.
+    pub(crate) fn zone_of(&self, node_id: NodeId) -> Option<String> {
+        let is_own = node_id == self.config.identity.node_id;
+        let zone = if is_own { self.options().zone.clone() } else { self.monitor.zone(node_id) };
+        (!zone.is_empty()).then_some(zone)
     }
 
     pub(crate) fn status(&self) -> NodeStatus {

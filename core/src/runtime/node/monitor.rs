@@ -25,6 +25,8 @@ pub(crate) struct Monitor {
     round_trips: Mutex<BTreeMap<NodeId, Histogram>>,
     listed_nodes: Mutex<BTreeMap<NodeId, String>>,
     unlisted_nodes: Mutex<BTreeMap<NodeId, String>>,
+    /// What the listed nodes have last said, even if they are away by now.
+    zones: Mutex<BTreeMap<NodeId, String>>,
 }
 
 /// As of the last tick.
@@ -71,6 +73,7 @@ impl Monitor {
             round_trips: Mutex::default(),
             listed_nodes: Mutex::default(),
             unlisted_nodes: Mutex::default(),
+            zones: Mutex::default(),
         }
     }
 
@@ -89,6 +92,10 @@ impl Monitor {
     /// A node that can be reached, and whether its log has space.
     pub(super) fn reachable(&self, node_id: NodeId) -> Option<(PeerIdentity, bool)> {
         self.observations.lock().reachable_nodes.iter().copied().find(|it| it.0.node_id == node_id)
+    }
+
+    pub(super) fn zone(&self, node_id: NodeId) -> String {
+        self.zones.lock().get(&node_id).cloned().unwrap_or_default()
     }
 
     pub(super) fn is_silent(&self, node_id: NodeId) -> bool {
@@ -162,7 +169,14 @@ impl Monitor {
     }
 
     pub fn set_listed_nodes(&self, nodes: BTreeMap<NodeId, String>) {
+        self.zones.lock().retain(|node_id, _| nodes.contains_key(node_id));
         *self.listed_nodes.lock() = nodes;
+    }
+
+    pub fn set_zone(&self, node_id: NodeId, zone: &str) {
+        if self.listed_nodes.lock().contains_key(&node_id) {
+            zone.clone_into(self.zones.lock().entry(node_id).or_default());
+        }
     }
 
     pub fn set_unlisted_nodes(&self, nodes: BTreeMap<NodeId, String>) {

@@ -161,6 +161,10 @@ pub(super) fn check_usable(
     let busy = |why: &str| {
         Err(Error::rejected(Code::Busy, format!("group {group_id} {why} on node {node_id}")))
     };
+    if group.options.witness {
+        let message = format!("node {node_id} is a witness of group {group_id}, and has no state");
+        return Err(Error::rejected(Code::Unsupported, message));
+    }
     // Neither its members nor its formation are known yet.
     if group.is_starting() {
         return busy("is still starting");

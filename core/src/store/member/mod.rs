@@ -352,8 +352,9 @@ impl StoreMember {
         }
     }
 
+    /// Unlike a plain read, it also waits for a node that was removed and joins again.
     async fn read_index(&self, deadline: Deadline<'_>) -> Result<()> {
-        self.group.read_index().timeout(deadline.left()).await.map(drop)
+        self.group.wait_ready(deadline.left()).await
     }
 
     /// A linearizable read, after which the store serves under the group's formation.

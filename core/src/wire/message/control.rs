@@ -9,9 +9,10 @@ use raft::eraftpb::{Message, MessageType};
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
-use crate::options::MEMBER_TEXT_BYTES_MAX;
+use crate::options::{MEMBER_TEXT_BYTES_MAX, ZONE_BYTES_MAX};
 use crate::types::error::Code;
 use crate::types::ids::{RaftId, Uuid, ADDRESS_BYTES_MAX};
+use crate::types::message::NodeHeartbeat;
 use crate::types::message::{
     BootstrapChoice, ChangeMessage, PeerMessage, BACKUP_NAME_BYTES_MAX, DIGEST_BUCKETS,
 };
@@ -43,6 +44,7 @@ const BODY_HEARTBEAT_RESPONSE: u8 = 16;
 const BODY_WAKE_UP: u8 = 17;
 const BODY_TIMEOUT_NOW: u8 = 18;
 const BODY_CHANGE: u8 = 19;
+const BODY_LOG_START: u8 = 20;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct WireRaft {
@@ -81,6 +83,7 @@ pub fn kind(body: &PeerMessage) -> u8 {
         PeerMessage::Formation { .. } => BODY_FORMATION,
         PeerMessage::Refused { .. } => BODY_REFUSED,
         PeerMessage::StateWanted { .. } => BODY_STATE_WANTED,
+        PeerMessage::LogStart { .. } => BODY_LOG_START,
         PeerMessage::NoState => BODY_NO_STATE,
         PeerMessage::StateHash { .. } => BODY_STATE_HASH,
         PeerMessage::Introduction { .. } => BODY_INTRODUCTION,
@@ -100,16 +103,17 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
             (12 + report.unlinked.len()) * FIELD + read_context.len()
         }
         PeerMessage::HeartbeatResponse { read_context, report, .. } => {
-            (14 + report.unreachable.len()) * FIELD + read_context.len()
+            (15 + report.unreachable.len()) * FIELD + read_context.len()
         }
-        PeerMessage::WakeUp { report, .. } => (14 + report.unreachable.len()) * FIELD,
+        PeerMessage::WakeUp { report, .. } => (15 + report.unreachable.len()) * FIELD,
         PeerMessage::Formation { stored, choice, .. } => {
             9 * FIELD + 32 + choice.backup.len() + stored.len() * (3 * FIELD + 16)
         }
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
         PeerMessage::Change(message) => postcard::to_allocvec(message).map_or(0, |it| it.len()),
-        PeerMessage::NodeHeartbeat(_) => 6 * FIELD + 5 * DIGEST_BUCKETS,
+        PeerMessage::LogStart { membership, .. } => 4 * FIELD + membership.len(),
+        PeerMessage::NodeHeartbeat(it) => 7 * FIELD + 5 * DIGEST_BUCKETS + it.zone.len(),
         _ => 5 * FIELD,
     }
 }
@@ -121,9 +125,13 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
             put(&(term, commit, read_context, report), out)
         }
         PeerMessage::HeartbeatResponse { term, read_context, report } => {
-            put(&(term, read_context, report), out)
+            put(&(term, read_context, report), out)?;
+            put_added(&report.witness, out)
         }
-        PeerMessage::WakeUp { term, report } => put(&(term, report), out),
+        PeerMessage::WakeUp { term, report } => {
+            put(&(term, report), out)?;
+            put_added(&report.witness, out)
+        }
         PeerMessage::TimeoutNow { term, is_requested } => put(&(term, is_requested), out),
         PeerMessage::ProposeRefused { boot, sequences, code } => {
             put(&(boot, sequences.start(), sequences.end(), code.number()), out)
@@ -134,12 +142,21 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
             put(&(boot, sequence, code.number()), out)
         }
         PeerMessage::StateWanted { index } => put(index, out),
+        PeerMessage::LogStart { .. } if bytes_max(body) > CONTROL_BYTES_MAX => {
+            Err(WireError::new("a membership that is too large for a witness"))
+        }
+        PeerMessage::LogStart { term, index, log_term, membership } => {
+            put(&(term, index, log_term, membership), out)
+        }
         PeerMessage::NoState => Ok(()),
         PeerMessage::Change(_) if bytes_max(body) > CONTROL_BYTES_MAX => {
             Err(WireError::new("a change with too many steps"))
         }
         PeerMessage::Change(message) => put(message, out),
-        PeerMessage::NodeHeartbeat(heartbeat) => put(heartbeat, out),
+        PeerMessage::NodeHeartbeat(heartbeat) => {
+            put(heartbeat, out)?;
+            put_added(&heartbeat.zone, out)
+        }
         PeerMessage::Introduction { text, machine_version } => put(&(text, machine_version), out),
         PeerMessage::StateHash { index, hash, answer_wanted } => {
             put(&(index, hash, answer_wanted), out)
@@ -152,10 +169,12 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
             answer_wanted,
             machine_version,
             feature_level,
+            kind,
         } => {
             check_formation(stored, choice)?;
             put(&(members, choice, incarnation, stored, answer_wanted, machine_version), out)?;
-            put(feature_level, out)
+            put(feature_level, out)?;
+            put_added(kind, out)
         }
         PeerMessage::Refused { refusal, message } => {
             put(&(refusal, sentence(message, REFUSED_BYTES_MAX)), out)
@@ -168,6 +187,17 @@ fn put(fields: &impl Serialize, out: &mut Vec<u8>) -> Result<(), WireError> {
     let encoded = postcard::to_allocvec(fields).map_err(|error| error.to_string())?;
     out.extend_from_slice(&encoded);
     Ok(())
+}
+
+/// Writes the last field of a message, which a later version has added, unless it is the default.
+fn put_added<T>(field: &T, out: &mut Vec<u8>) -> Result<(), WireError>
+where
+    T: Serialize + Default + PartialEq,
+{
+    if *field == T::default() {
+        return Ok(());
+    }
+    put(field, out)
 }
 
 pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
@@ -183,14 +213,14 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
             Ok(PeerMessage::Heartbeat { term, commit, read_context, report: of_leader(report)? })
         }
         BODY_HEARTBEAT_RESPONSE => {
-            let (term, read_context, report) = parse(&bytes)?;
+            let ((term, read_context, report), added) = split(&bytes)?;
             let term = in_range(term)?;
-            let report = of_member(report)?;
+            let report = of_member(report, added)?;
             Ok(PeerMessage::HeartbeatResponse { term, read_context, report })
         }
         BODY_WAKE_UP => {
-            let (term, report) = parse(&bytes)?;
-            Ok(PeerMessage::WakeUp { term: in_range(term)?, report: of_member(report)? })
+            let ((term, report), added) = split(&bytes)?;
+            Ok(PeerMessage::WakeUp { term: in_range(term)?, report: of_member(report, added)? })
         }
         BODY_TIMEOUT_NOW => {
             let (term, is_requested) = parse(&bytes)?;
@@ -210,6 +240,15 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
             Ok(PeerMessage::ReadRefused { boot, sequence, code: code(number)? })
         }
         BODY_STATE_WANTED => Ok(PeerMessage::StateWanted { index: in_range(parse(&bytes)?)? }),
+        BODY_LOG_START => {
+            let (term, index, log_term, membership) = parse(&bytes)?;
+            Ok(PeerMessage::LogStart {
+                term: in_range(term)?,
+                index: in_range(index)?,
+                log_term: in_range(log_term)?,
+                membership,
+            })
+        }
         BODY_NO_STATE => Ok(PeerMessage::NoState),
         BODY_INTRODUCTION => {
             let (text, machine_version): (String, _) = parse(&bytes)?;
@@ -222,13 +261,16 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
             let (index, hash, answer_wanted) = parse(&bytes)?;
             Ok(PeerMessage::StateHash { index: in_range(index)?, hash, answer_wanted })
         }
-        BODY_NODE_HEARTBEAT => parse(&bytes).map(PeerMessage::NodeHeartbeat),
+        BODY_NODE_HEARTBEAT => {
+            let (heartbeat, added) = split(&bytes)?;
+            let zone = sentence(&parse_added::<String>(added)?, ZONE_BYTES_MAX);
+            Ok(PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat { zone, ..heartbeat })))
+        }
         BODY_CHANGE => Ok(PeerMessage::Change(printable_change(parse(&bytes)?))),
         BODY_FORMATION => {
-            let (fields, added) =
-                postcard::take_from_bytes::<(_, _, _, Vec<_>, _, _)>(&bytes).map_err(malformed)?;
+            let (fields, added) = split::<(_, _, _, Vec<_>, _, _)>(&bytes)?;
             let (members, choice, incarnation, stored, answer_wanted, machine_version) = fields;
-            let feature_level = if added.is_empty() { 0 } else { parse(added)? };
+            let (feature_level, added) = if added.is_empty() { (0, added) } else { split(added)? };
             check_formation(&stored, &choice)?;
             Ok(PeerMessage::Formation {
                 members,
@@ -238,6 +280,7 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
                 answer_wanted,
                 machine_version,
                 feature_level,
+                kind: parse_added(added)?,
             })
         }
         BODY_REFUSED => {
@@ -255,6 +298,19 @@ fn malformed(error: impl Display) -> WireError {
 /// Ignores what follows the fields: a higher feature level may add some.
 fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
     postcard::from_bytes(bytes).map_err(malformed)
+}
+
+/// Also returns what follows the fields.
+fn split<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), WireError> {
+    postcard::take_from_bytes(bytes).map_err(malformed)
+}
+
+/// The inverse of [`put_added`].
+fn parse_added<T: DeserializeOwned + Default>(bytes: &[u8]) -> Result<T, WireError> {
+    if bytes.is_empty() {
+        return Ok(T::default());
+    }
+    parse(bytes)
 }
 
 /// Its texts appear in errors and in the status.
@@ -276,7 +332,9 @@ fn of_leader(report: Box<LeaderReport>) -> Result<Box<LeaderReport>, WireError> 
     Ok(report)
 }
 
-fn of_member(report: Box<MemberReport>) -> Result<Box<MemberReport>, WireError> {
+fn of_member(mut report: Box<MemberReport>, added: &[u8]) -> Result<Box<MemberReport>, WireError> {
+    report.witness = parse_added(added)?;
+    in_range(report.witness.unwrap_or_default().compacted_index)?;
     let indexes = [report.applied_index, report.failed_index, report.configured_index];
     check_report(&indexes, &report.unreachable)?;
     Ok(report)

@@ -1,8 +1,9 @@
 use super::*;
 use crate::types::error::Code;
+use crate::types::message::MemberKind;
 use crate::types::message::NodeHeartbeat;
 use crate::types::message::PeerRefusal;
-use crate::types::report::{LeaderRank, LeaderReport, MemberReport};
+use crate::types::report::{LeaderRank, LeaderReport, MemberReport, WitnessReport};
 use crate::wire::frame::{self, FrameKind, FrameReader};
 
 /// A small random number generator, so that a seed is enough to repeat a failing case.
@@ -95,6 +96,8 @@ fn random_report(random: &mut Random) -> Box<MemberReport> {
         unreachable: random_members(random),
         configured_index: random.number(),
         machine_version: random.next(),
+        witness: (random.below(2) == 0)
+            .then(|| WitnessReport { compacted_index: random.number(), is_full: true }),
         ..MemberReport::default()
     })
 }
@@ -103,7 +106,13 @@ fn random_envelope(random: &mut Random) -> Envelope {
     let boot = random.next();
     let sequence = random.next();
     let code = Code::ALL[random.below(Code::ALL.len() as u64) as usize];
-    let mut body = match random.below(19) {
+    let mut body = match random.below(20) {
+        19 => PeerMessage::LogStart {
+            term: random.number(),
+            index: random.number(),
+            log_term: random.number(),
+            membership: random.bytes(300),
+        },
         15 => PeerMessage::Heartbeat {
             term: random.number(),
             commit: random.number(),
@@ -148,6 +157,7 @@ fn random_envelope(random: &mut Random) -> Envelope {
             is_full: random.below(2) == 0,
             led_groups: random.below(9).checked_sub(1),
             digest: std::array::from_fn(|_| random.next() as u32),
+            zone: "z".repeat(random.below(3) as usize),
         })),
         12 => PeerMessage::Introduction {
             text: "http://10.0.0.1:8080".to_string(),
@@ -163,6 +173,8 @@ fn random_envelope(random: &mut Random) -> Envelope {
             message: "it was removed \u{2026}".to_string(),
         },
         _ => PeerMessage::Formation {
+            kind: [MemberKind::Program, MemberKind::Witness, MemberKind::BuiltIn]
+                [random.below(3) as usize],
             members: random.uuid(),
             choice: crate::types::message::BootstrapChoice {
                 number: 1 + random.below(9),

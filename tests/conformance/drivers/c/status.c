@@ -7,7 +7,7 @@
 
 static const char *const ROLES[] = {"forming", "follower", "pre_candidate", "candidate",
                                     "leader",  "learner",  "stopped"};
-static const char *const MEMBER_ROLES[] = {"voter", "learner", "outgoing"};
+static const char *const MEMBER_ROLES[] = {"voter", "learner", "outgoing", "witness"};
 
 static void print_error(FILE *out, const char *name, const libraft_error *error) {
   fprintf(out, " %s_code=%s", name, error ? libraft_code_name(libraft_error_code(error)) : "OK");

@@ -13,7 +13,7 @@ const char *role_name(libraft::Role role) {
 }
 
 const char *role_name(libraft::MemberRole role) {
-  static const char *const names[] = {"voter", "learner", "outgoing"};
+  static const char *const names[] = {"voter", "learner", "outgoing", "witness"};
   return names[static_cast<std::size_t>(role)];
 }
 

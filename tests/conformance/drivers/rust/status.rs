@@ -57,6 +57,7 @@ pub fn of_members(group: &Group) -> Answer {
             MemberRole::Voter => "voter",
             MemberRole::Learner => "learner",
             MemberRole::Outgoing => "outgoing",
+            MemberRole::Witness => "witness",
         };
         let address = hex(member.address.as_bytes());
         words.push("m", format!("{}:{}:{role}:{address}", member.node_id, member.raft_id));

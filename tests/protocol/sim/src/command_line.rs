@@ -11,7 +11,7 @@ use crate::observation::Violation;
 use crate::report::Report;
 use crate::runner::{minimise, once_failed, run_many, run_one, Summary};
 use crate::settings::{
-    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, STORE_SEEDS,
+    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, STORE_SEEDS, WITNESS_SEEDS,
 };
 
 const USAGE: &str = "\
@@ -21,7 +21,7 @@ sim --seed N --state-mib M [--quiet]                                a state of t
 sim --long [--minutes M] [--steps K]                                worlds until stopped, or for so long
 
 The seeds from 1000000001 on give store worlds, those from 2000000001 on catalog worlds,
-and those from 3000000001 on crowded worlds.";
+those from 3000000001 on crowded worlds, and those from 4000000001 on worlds with witnesses and joins.";
 /// The maximum number of failed worlds to minimise.
 const MINIMISED: usize = 3;
 
@@ -141,7 +141,7 @@ fn show_many(order: &Arguments) -> ExitCode {
         known.extend(once_failed().map(|(settings, _)| settings));
     }
     // In a long run, a store world follows every third of the others, a catalog world every
-    // sixth, and a crowded world every fiftieth.
+    // sixth, one with witnesses every fourth, and a crowded world every fiftieth.
     let with_crowd = |seed| order.long && seed % 50 == 0;
     let with_catalog = |seed| order.long && seed % 6 == 3;
     let with_store = |seed| order.long && seed % 3 == 2;
@@ -149,8 +149,9 @@ fn show_many(order: &Arguments) -> ExitCode {
         let of_kind = if seed % 2 == 0 { STORE_SEEDS } else { ON_DISK_STORE_SEEDS };
         let store = with_store(seed).then_some(of_kind + seed / 6 + 1);
         let catalog = with_catalog(seed).then_some(CATALOG_SEEDS + seed / 6 + 1);
+        let witnessed = (order.long && seed % 4 == 1).then_some(WITNESS_SEEDS + seed / 4 + 1);
         let crowded = with_crowd(seed).then_some(CROWDED_SEEDS + seed / 50);
-        [seed].into_iter().chain(store).chain(catalog).chain(crowded)
+        [seed].into_iter().chain(store).chain(catalog).chain(witnessed).chain(crowded)
     });
     let worlds = known.into_iter().chain(seeds.map(|seed| order.settings(seed)));
     let worlds = worlds.take_while(|_| begun.elapsed() < order.time_max);

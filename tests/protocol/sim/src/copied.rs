@@ -86,6 +86,7 @@ impl World {
         // With the same storage it would delete the snapshots of the original.
         copy.storage = self.nodes[original].storage.as_ref().map(ObjectStore::image);
         copy.is_copy = true;
+        copy.is_witness = self.nodes[original].is_witness;
         copy.machine_version = self.nodes[original].machine_version;
         let place = copy.place();
         self.nodes.push(copy);

@@ -1,12 +1,13 @@
 //! Compares the health that nodes report with the ground truth.
 
 use libraft::internals::ids::GroupId;
-use libraft::{Code, GroupStatus, MemberRole, Problem, ProblemKind, Role};
+use libraft::{Code, GroupStatus, Problem, ProblemKind, Role};
 
 use crate::event::{Time, SECOND};
 use crate::observation::{Judge, Violation};
 use crate::persistent_faults::{FaultSet, PersistentFault};
 use crate::truth::place_of;
+use crate::witnesses::votes;
 use crate::world::World;
 
 /// A failing state machine may have been given this many entries beyond those it applied.
@@ -110,7 +111,8 @@ impl World {
         (0..self.groups.len()).find_map(|group| {
             let group_id = self.groups[group].options.group_id;
             let tolerated = (self.voters(group).len().max(1) as u64 - 1) / 2;
-            self.member_nodes(group_id).ok()?.into_iter().find_map(|node| {
+            let members = self.members(group_id)?;
+            self.nodes.iter().filter(|node| members.contains(&node.place())).find_map(|node| {
                 let status = self.status_on(node.index, group_id)?;
                 let is_true = status.healthy && status.failures_tolerated == tolerated;
                 if is_true {
@@ -178,7 +180,11 @@ impl World {
     fn keeps_useless_log(&self, status: &GroupStatus, faults: &FaultSet) -> bool {
         let group = status.group_id as usize - 1;
         let failed_at = status.applied_index + BATCH_ENTRIES;
+        let voters = self.voters(group);
+        let has_state =
+            |node: &&usize| !self.nodes[**node].is_witness && faults.fault(**node).is_none();
         faults.serving().any(|serving| serving == (status.group_id, true))
+            && voters.iter().filter(has_state).count() > voters.len() / 2
             && self.led(group).is_some_and(|led| led.status.first_index > failed_at)
             && status.commit_index > failed_at + 2 * self.groups[group].options.snapshot_entries
             && status.first_index <= status.applied_index + 1
@@ -191,10 +197,10 @@ impl World {
         faults: &FaultSet,
     ) -> Option<&'static str> {
         let spare = self.spare_voters(status.group_id, faults);
-        let votes = self.voters(status.group_id as usize - 1).contains(&node);
+        let is_voter = self.voters(status.group_id as usize - 1).contains(&node);
         if status.failures_tolerated > spare {
             Some("counts on a voter that stores nothing")
-        } else if status.can_stop && votes && spare == 0 {
+        } else if status.can_stop && is_voter && spare == 0 {
             Some("says that the group goes on without it")
         } else if !status.healthy
             && !faults.has_silent_storages
@@ -235,7 +241,7 @@ impl World {
     /// The nodes that vote in a group, as its leader reports them.
     pub fn voters(&self, group: usize) -> Vec<usize> {
         let members = self.led(group).map(|led| led.members).unwrap_or_default();
-        let voters = members.iter().filter(|member| member.role == MemberRole::Voter);
+        let voters = members.iter().filter(|member| votes(member));
         voters.map(|member| member.node_id as usize - 1).collect()
     }
 }

@@ -80,6 +80,7 @@ impl World {
         let last_run = self.last_run;
         self.restart_all();
         self.wait_for(&|world| world.not_restarted(last_run), judge);
+        self.wait_for(&|world| world.not_joined(), judge);
         self.wait_until_all_serve(judge);
         self.restore_healed_groups(judge);
         self.abandon_leases(judge);
@@ -260,12 +261,16 @@ impl World {
         Some(self.led(group_id as usize - 1)?.members.iter().map(place_of).collect())
     }
 
-    /// The nodes that are members of a group, or what is missing.
+    /// The nodes that are full members of a group, or what is missing.
     pub fn member_nodes(&self, group_id: u64) -> Result<Vec<&Node>, String> {
         let Some(members) = self.members(group_id) else {
             return Err(format!("group {group_id} has no leader"));
         };
-        Ok(self.nodes.iter().filter(|node| members.contains(&node.place())).collect())
+        Ok(self
+            .nodes
+            .iter()
+            .filter(|node| members.contains(&node.place()) && !node.is_witness)
+            .collect())
     }
 
     /// Reports a member on which a group has not completed its swaps and its read.

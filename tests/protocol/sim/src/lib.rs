@@ -43,6 +43,7 @@ mod tasks;
 mod trace;
 mod transcript;
 mod truth;
+mod witnesses;
 mod world;
 
 pub use counters::Counters;

@@ -77,6 +77,8 @@ pub struct Node {
     pub is_copy: bool,
     /// It was the only voter of a group at some time.
     pub has_voted_alone: bool,
+    /// It runs all groups as a witness.
+    pub is_witness: bool,
     pub views: BTreeMap<GroupId, View>,
 }
 

@@ -103,6 +103,8 @@ pub enum Answer {
 pub enum Observation<'a> {
     /// A node has opened the log in its directory. `held` is everything that it found there.
     Opened { place: Place, held: Vec<Held> },
+    /// The node runs its groups as a witness.
+    IsWitness { place: Place },
     /// A node appends a record to its log, at a position. The record need not be durable.
     Appended { place: Place, group_id: GroupId, lsn: Lsn, record: &'a Record },
     /// A barrier has ended: everything appended below this position is durable.

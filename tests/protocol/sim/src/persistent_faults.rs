@@ -178,11 +178,23 @@ impl World {
             faults.faulty.iter().any(|(_, fault)| fault.loses_state()) && self.random.once_in(3);
         for group in 0..self.groups.len() {
             let voters = self.voters(group);
+            // A witness that falls behind waits for a faulty learner, or for any of five voters.
+            let members =
+                self.member_nodes(self.groups[group].options.group_id).unwrap_or_default();
+            let holds_back = |node: usize| {
+                faults.fault(node).is_some() && (voters.len() > 4 || !voters.contains(&node))
+            };
+            let may_strand = members.iter().any(|node| holds_back(node.index));
+            if may_strand && voters.iter().any(|voter| self.nodes[*voter].is_witness) {
+                continue;
+            }
             let count = |counts: fn(Option<PersistentFault>) -> bool| {
                 voters.iter().filter(|voter| counts(faults.fault(**voter))).count()
             };
             let healthy = count(|fault| fault.is_none());
-            if healthy > 0
+            let is_full =
+                |voter: &usize| faults.fault(*voter).is_none() && !self.nodes[*voter].is_witness;
+            if voters.iter().any(is_full)
                 && count(|fault| fault.is_none_or(PersistentFault::votes)) > voters.len() / 2
             {
                 faults
@@ -195,7 +207,11 @@ impl World {
 
     /// One healthy voter of each group proposes `swaps` times, and each other member once.
     fn loaded_probes(&self, faults: &FaultSet, swaps: u64) -> Vec<Vec<Probe>> {
-        let loaded = |group| self.voters(group).into_iter().find(|n| faults.fault(*n).is_none());
+        let loaded = |group| {
+            self.voters(group)
+                .into_iter()
+                .find(|n| faults.fault(*n).is_none() && !self.nodes[*n].is_witness)
+        };
         let probe = |node, group| Probe::new(if loaded(group) == Some(node) { swaps } else { 1 });
         let of_node = |node| (0..self.groups.len()).map(|group| probe(node, group)).collect();
         (0..self.nodes.len()).map(of_node).collect()
@@ -231,7 +247,10 @@ impl World {
             }
         }
         // Some member of each group must keep the state.
-        let keeps_state = |node: &usize| faults.fault(*node).is_none_or(|ill| !ill.loses_state());
+        let keeps_state = |node: &usize| {
+            !self.nodes[*node].is_witness
+                && faults.fault(*node).is_none_or(|ill| !ill.loses_state())
+        };
         let may_lose_state =
             (0..self.groups.len()).all(|at| self.voters(at).iter().any(keeps_state));
         for (node, fault) in faults.faulty.iter().copied() {

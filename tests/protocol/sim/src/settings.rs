@@ -11,6 +11,8 @@ pub const ON_DISK_STORE_SEEDS: u64 = 1_500_000_000;
 pub const CATALOG_SEEDS: u64 = 2_000_000_000;
 /// And those above this one give crowded worlds: see `budget.rs`.
 pub const CROWDED_SEEDS: u64 = 3_000_000_000;
+/// Those above this one give worlds with witnesses, or nodes that join: see `witnesses.rs`.
+pub const WITNESS_SEEDS: u64 = 4_000_000_000;
 /// Those above this one give worlds whose clients outlive all members: see `store/outliving.rs`.
 pub const OUTLIVING_SEEDS: u64 = 9_000_000_000;
 
@@ -145,6 +147,11 @@ impl Settings {
     /// The world with this number, counted from 1, whose clients outlive all members.
     pub fn of_outliving_world(number: u64) -> Settings {
         Settings::new(OUTLIVING_SEEDS + number)
+    }
+
+    /// The world with this number, counted from 1, that has witnesses or nodes that join.
+    pub fn of_witness_world(number: u64) -> Settings {
+        Settings::new(WITNESS_SEEDS + number)
     }
 
     /// The crowded world with this number, counted from 1.

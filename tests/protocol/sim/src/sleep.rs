@@ -165,7 +165,7 @@ impl World {
         }
     }
 
-    /// The link to one follower silently drops everything. A voter that reaches both must lead.
+    /// The link to one follower silently drops everything. A full voter that reaches both leads.
     fn cut_link_of_sleeping_leader(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
         self.hub.count("leaders cut off from a follower in their sleep");
         let within = 5 * self.election_timeout();
@@ -179,7 +179,11 @@ impl World {
             let is_served = known.is_some_and(|leader| leader != sleeper.leader as NodeId + 1);
             (!is_served).then(|| format!("node {} follows no leader that it reaches", victim + 1))
         };
-        self.require_within(within, &lacks_leader, judge);
+        if sleeper.followers[1..].iter().all(|other| self.nodes[*other].is_witness) {
+            self.run_for(within, judge);
+        } else {
+            self.require_within(within, &lacks_leader, judge);
+        }
         let mut core = self.hub.core();
         for connection in core.connections_between(sleeper.leader, victim) {
             core.close(connection, MS);

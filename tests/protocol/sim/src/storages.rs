@@ -104,7 +104,7 @@ impl World {
     fn begin_loss(&mut self, node: usize) -> bool {
         let known = &self.nodes[node];
         let Some(run) = known.run().map(|run| run.id) else { return false };
-        let may = known.lost_state.is_none() && self.can_lose(node);
+        let may = known.lost_state.is_none() && !known.is_witness && self.can_lose(node);
         if may {
             let committed = known.views.iter().map(|(id, view)| (*id, view.commit)).collect();
             self.nodes[node].lost_state = Some(LostState { run, committed });

@@ -73,6 +73,7 @@ impl fmt::Display for Observation<'_> {
                 write!(f, "{place} opens: {}", held.join("; "))
             }
             Observation::ToldOfRollback { place } => write!(f, "{place} is told of its rollback"),
+            Observation::IsWitness { place } => write!(f, "{place} is a witness"),
             Observation::MarkLifted { place } => write!(f, "the mark of {place} is lifted"),
             Observation::Recovered { place, held, .. } => {
                 write!(f, "{place} is made the only voter of {held}")

@@ -201,7 +201,7 @@ impl World {
     }
 
     /// The replica of the kept formation with the highest commit index.
-    fn newest(&self, group: usize) -> Option<(GroupStatus, &View)> {
+    pub fn newest(&self, group: usize) -> Option<(GroupStatus, &View)> {
         let group_id = self.groups[group].options.group_id;
         let kept = self.kept_formation(group);
         let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
@@ -210,7 +210,7 @@ impl World {
     }
 
     /// Whether the log of a node ends before that of `source` begins.
-    fn needs_snapshot_of(&self, node: usize, source: &GroupStatus) -> bool {
+    pub fn needs_snapshot_of(&self, node: usize, source: &GroupStatus) -> bool {
         let status = self.status_on(node, source.group_id).filter(|status| status.first_index > 0);
         status.is_some_and(|status| status.last_index + 1 < source.first_index)
     }
@@ -242,8 +242,13 @@ impl World {
         let is_too_old = |node: &Node| {
             newest.as_ref().is_some_and(|(source, _)| self.needs_snapshot_of(node.index, source))
         };
-        self.destroys_states
+        // What one server and the witnesses have is safe from the loss of one disk, but not of two.
+        let is_lost =
+            |(id, place): &&(RaftId, Place)| kept.is_some_and(|it| self.is_gone(it, *id, *place));
+        let lost = newest.iter().flat_map(|(_, view)| &view.voters[0]).filter(is_lost).count();
+        let has_witness = self.nodes.iter().any(|node| node.is_witness);
+        (self.destroys_states || has_witness && lost > 1)
             && kept.is_some()
-            && holders.all(|(node, view)| view.lacks_state || is_too_old(node))
+            && holders.all(|(node, view)| view.lacks_state || node.is_witness || is_too_old(node))
     }
 }

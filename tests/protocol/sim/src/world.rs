@@ -27,12 +27,13 @@ use crate::random::Random;
 use crate::report::Report;
 use crate::settings::{
     Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, OUTLIVING_SEEDS,
-    STORE_SEEDS,
+    STORE_SEEDS, WITNESS_SEEDS,
 };
 use crate::storages::give_storages;
 use crate::store::StoreClients;
 use crate::swarm::Swarm;
 use crate::tasks::{Pause, Tasks};
+use crate::witnesses;
 
 /// How long a barrier takes at most on a healthy disk.
 pub const BARRIER_MAX: Time = MS;
@@ -96,6 +97,8 @@ pub struct Plan {
     pub priorities: Vec<i64>,
     /// The operator keeps at least this many voters.
     pub voters_min: usize,
+    /// The programs pass `join`, with this many voters.
+    pub join_voters: Option<u64>,
     pub notes: SharedNotes,
     /// All formations that the group has had. The operator keeps the last remaining one.
     pub formations: Vec<Uuid>,
@@ -193,6 +196,8 @@ impl World {
             world.give_large_state(settings.state_mib);
         } else if settings.seed > OUTLIVING_SEEDS {
             world.give_client_host();
+        } else if settings.seed > WITNESS_SEEDS {
+            world.give_witnesses();
         } else if settings.seed > CROWDED_SEEDS {
             world.give_crowd();
         } else if settings.seed > CATALOG_SEEDS {
@@ -394,6 +399,7 @@ impl World {
         }
         let moved = self.list_after_move(node, self.groups[group].options.group_id);
         let plan = &self.groups[group];
+        let nodes = self.nodes.len();
         let known = &mut self.nodes[node];
         let mut options = plan.options_on(node, &self.hub.core().net);
         // A group of one needs no addresses, and must still refuse to grow.
@@ -401,6 +407,7 @@ impl World {
             options.initial_members = moved.unwrap_or(options.initial_members);
         }
         options.machine_version = options.machine_version.max(known.machine_version);
+        options.witness = known.is_witness;
         let group_id = options.group_id;
         let timeout = options.proposal_timeout_ms * MS;
         let is_lost = known.is_to_be_emptied();
@@ -411,6 +418,9 @@ impl World {
         let Some(running) = known.in_run(run) else { return };
         if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
             return;
+        }
+        if options.witness {
+            running.run.observe(move |see| see(&Observation::IsWitness { place }));
         }
         if plan.beginning.is_some() {
             let archive = CalledStore { store: self.archive.clone(), run: running.run.clone() };
@@ -439,6 +449,9 @@ impl World {
         };
         match started {
             Ok(group) => {
+                if let Some(voters) = plan.join_voters {
+                    witnesses::join(running, &group, voters, nodes);
+                }
                 running.groups.insert(group_id, HostedGroup::default());
                 self.caller.runs(run, group_id, RunningGroup { group, shared, timeout });
                 self.hub.count("groups started");
@@ -498,6 +511,9 @@ impl World {
         for (status, voters) in reports {
             if let Some(voters) = &voters {
                 self.update_view(node, &status, voters);
+                if self.nodes[node].is_witness && status.role == libraft::Role::Leader {
+                    self.hub.count("changes of a witness that leads");
+                }
             }
             let group_id = status.group_id;
             let voters = voters.unwrap_or_default();
@@ -658,6 +674,7 @@ impl Node {
             image_of: None,
             is_copy: false,
             has_voted_alone: false,
+            is_witness: false,
             views: BTreeMap::new(),
         }
     }
@@ -713,6 +730,7 @@ impl Plan {
             one_voter,
             priorities: (0..priorities).map(|_| random.below(3) as i64).collect(),
             voters_min: if random.once_in(6) { 1 } else { 2 },
+            join_voters: None,
             notes: SharedNotes::default(),
             formations: Vec::new(),
             recovered: BTreeSet::new(),

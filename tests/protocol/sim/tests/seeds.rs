@@ -35,6 +35,8 @@ const PER_CATALOG_WORLD: u64 = 10;
 const PER_CROWDED_WORLD: u64 = 50;
 /// The same for worlds whose clients outlive all members.
 const PER_OUTLIVING_WORLD: u64 = 50;
+/// The same for worlds with witnesses and joins.
+const PER_WITNESS_WORLD: u64 = 4;
 
 /// The minimum count of each event in the fixed set: less than half the count when this was
 /// written. This detects a simulator that does nothing, or that has lost a kind of fault.
@@ -283,6 +285,14 @@ const OUTLIVING_MINIMUMS: &[(&str, u64)] = &[
     ("outlived: stores started empty", 30),
 ];
 
+/// The same for the worlds with witnesses and joins.
+const WITNESS_MINIMUMS: &[(&str, u64)] = &[
+    ("changes of a witness that leads", 250),
+    ("starts with `join`", 5_000),
+    ("wiped", 1_500),
+    ("witnesses", 500),
+];
+
 fn failure(report: &Report) -> String {
     let Violation { rule, what } = report.violation.clone().expect("it failed");
     format!("{rule}: {what}\n  {}", report.command())
@@ -369,6 +379,16 @@ fn worlds_whose_clients_outlive_all_members_keep_all_rules_and_do_not_idle() {
     println!("{} worlds whose clients outlive all members\n{}", sum.worlds, sum.counters);
     assert_none_failed(&sum.failed);
     assert_enough_happened(OUTLIVING_MINIMUMS, sum.worlds * PER_OUTLIVING_WORLD, &sum.counters);
+}
+
+#[test]
+fn worlds_with_witnesses_and_joins_keep_all_rules_and_do_not_idle() {
+    let numbers = worlds().filter(|seed| seed % PER_WITNESS_WORLD == 0);
+    let witnessed = numbers.map(|seed| Settings::of_witness_world(seed / PER_WITNESS_WORLD));
+    let sum = run_many(witnessed, 5, |_, _| {});
+    println!("{} worlds with witnesses and joins\n{}", sum.worlds, sum.counters);
+    assert_none_failed(&sum.failed);
+    assert_enough_happened(WITNESS_MINIMUMS, sum.worlds * PER_WITNESS_WORLD, &sum.counters);
 }
 
 fn assert_enough_happened(minimums: &[(&str, u64)], worlds: u64, counters: &Counters) {

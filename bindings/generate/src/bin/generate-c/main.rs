@@ -34,9 +34,8 @@ fn files(interface: &Interface, root: &Path) -> Result<Vec<Written>> {
             Part::Core => tuning(interface, &by_hand) + &version(),
             _ => "use crate::base::*;\n".to_string(),
         };
-        for (name, _) in frozen::ENUMS.iter().filter(|it| interface.enumeration(it.0).part == part)
-        {
-            out += &constants(interface.enumeration(name))?;
+        for (name, _) in frozen::ENUMS {
+            out += &constants(interface.enumeration(name), part)?;
         }
         out += &structs::all(interface, part)?;
         for call in calls(interface, part) {
@@ -78,11 +77,11 @@ fn calls(interface: &Interface, part: Part) -> impl Iterator<Item = &Call> {
     all.filter(|call| !call.is_hidden || lookup(frozen::FUNCTIONS, &call.key()).is_ok())
 }
 
-fn constants(of: &Enum) -> Result<String> {
+fn constants(of: &Enum, part: Part) -> Result<String> {
     let mut out = String::new();
     let mut names = String::new();
     let prefix = prefix(&of.name)?;
-    for variant in &of.variants {
+    for variant in of.variants.iter().filter(|it| of.part_of(it) == part) {
         let name = constant_case(&variant.name);
         let number = variant.number;
         let mut text = variant.text.spelled(&C::default());
@@ -93,7 +92,7 @@ fn constants(of: &Enum) -> Result<String> {
         out += &format!("\n{}pub const {prefix}{name}: i32 = {number};\n", doc(&text));
         names += &format!("{prefix}{name} => c\"{name}\",\n");
     }
-    if of.name == "Code" {
+    if of.name == "Code" && part == of.part {
         out += &format!(
             "\npub fn code_name(code: i32) -> &'static CStr {{
              match code {{ LIBRAFT_OK => c\"OK\", {names} _ => c\"UNKNOWN\" }} }}\n"

@@ -32,6 +32,9 @@ impl EventLoop {
         let is_founder = group.charter.iter().any(|it| it.founders.iter().any(is_own));
         let is_urgent = is_founder && self.stopped.held(group_id).is_none_or(is_tombstone);
         self.peers.forget_missed(group_id);
+        if group.options.witness {
+            self.space.add_witness(key);
+        }
         if self.groups.add(group, machine, is_urgent) {
             self.open_queued(key);
         }

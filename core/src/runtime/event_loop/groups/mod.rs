@@ -282,7 +282,9 @@ impl Groups {
         let Some(hosted) = self.hosted.get_mut(&key) else { return };
         hosted.held = Some(held);
         hosted.enter(GroupStage::Running(replica));
-        hosted.queue.push(QueuedWork::Open);
+        if !hosted.group.options.witness {
+            hosted.queue.push(QueuedWork::Open);
+        }
         hosted.mark_dirty(&mut self.dirty);
         if self.balancer.is_drained() {
             self.step(key, ReplicaEvent::Drain { is_drained: true });

@@ -276,6 +276,7 @@ impl Groups {
     }
 
     pub fn on_node_heartbeat(&mut self, peer: PeerIdentity, heartbeat: &NodeHeartbeat) {
+        self.node.monitor().set_zone(peer.node_id, &heartbeat.zone);
         if self.sleepers.nodes.must_wake_groups(peer, heartbeat) {
             self.wake_groups_with(peer.node_id);
         }
@@ -319,7 +320,8 @@ impl Groups {
         let led_groups = if self.starts.has_queue() { None } else { self.balancer.offered() };
         let hears_receiver =
             self.sleepers.nodes.liveness(to).silent_ticks < self.node.options().election_ticks;
-        NodeHeartbeat { led_groups, is_full, hears_receiver, ..heartbeat }
+        let zone = self.node.options().zone.clone();
+        NodeHeartbeat { led_groups, is_full, hears_receiver, zone, ..heartbeat }
     }
 
     /// Whether the log of a node has space, if its heartbeats arrive.

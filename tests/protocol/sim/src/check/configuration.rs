@@ -46,6 +46,10 @@ impl Electorate {
         })
     }
 
+    pub fn incoming(&self) -> impl Iterator<Item = Place> + '_ {
+        self.halves[0].iter().map(|(_, place)| *place)
+    }
+
     pub fn has_voter(&self, place: Place) -> bool {
         self.halves.iter().flatten().any(|(_, voter)| *voter == place)
     }

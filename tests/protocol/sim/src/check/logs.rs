@@ -63,6 +63,11 @@ impl Logs {
         })
     }
 
+    /// A member that has forgotten its group names a directory that never existed.
+    pub fn has_seen(&self, place: Place) -> bool {
+        self.journals.contains_key(&place)
+    }
+
     pub fn entries(&self, history: History) -> Option<&Entries> {
         self.entries.get(&history)
     }

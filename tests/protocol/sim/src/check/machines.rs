@@ -115,6 +115,11 @@ impl Machines {
         self.points.insert(history, point);
     }
 
+    /// The index at which a history begins, if it begins with a backup.
+    pub fn point_of(&self, history: History) -> Option<Index> {
+        self.points.get(&history).copied()
+    }
+
     /// A replica that says that it has reached the point of its restore has replayed all entries up
     /// to there. The other rules have compared its state after each of them.
     pub fn require_replayed(

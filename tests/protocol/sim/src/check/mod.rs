@@ -37,6 +37,7 @@ mod transfers;
 
 use calls::{Calls, Moment};
 use commits::Commits;
+use configuration::Electorate;
 use elections::Elections;
 use entries::{electorate_in, EntryKind};
 use histories::{Formed, Histories, History};
@@ -69,6 +70,7 @@ pub struct Checks {
     reads: Reads,
     pauses: Pauses,
     stores: Stores,
+    witnesses: BTreeSet<Place>,
     /// A forced change names these nodes, so they may vote without the state.
     forced: BTreeSet<(GroupId, NodeId)>,
     /// The meta of each log that a catalog has deleted, until the state is deleted too.
@@ -117,6 +119,10 @@ impl Checks {
         self.on_reset(place, group_id, record);
         match record {
             Record::Meta(meta) => self.histories.named(place, group_id, meta),
+            // A witness begins no history, and needs only this record to get a vote.
+            Record::Reset { .. } if self.witnesses.contains(&place) => {
+                self.machines.begins_with_state(place, self.histories.of(place, group_id));
+            }
             // The founders of a catalog's group know its formation before they begin their logs.
             Record::Reset { index, term, membership, snapshot, .. }
                 if snapshot.is_nil() || self.histories.find(place, group_id).is_none() =>
@@ -136,7 +142,37 @@ impl Checks {
         for at in changes {
             self.require_states(history, at)?;
         }
+        if let (Record::Compact { .. } | Record::Reset { .. }, Some(electorate)) =
+            (record, self.commits.electorate(history))
+        {
+            self.require_reach(history, electorate, |witness| witness == place)?;
+        }
         self.commits.appended(place, history, record, before, &self.logs)
+    }
+
+    /// The logs of the `chosen` witnesses that vote reach back to those of all full voters.
+    fn require_reach(
+        &self,
+        history: History,
+        electorate: &Electorate,
+        chosen: impl Fn(Place) -> bool,
+    ) -> Verdict {
+        let began_at = self.machines.point_of(history).unwrap_or(commits::FORMATION.index);
+        for &witness in
+            self.witnesses.iter().filter(|it| chosen(**it) && electorate.has_voter(**it))
+        {
+            let start = self.logs.current(witness, history).map(|log| log.compacted);
+            let Some(at) = start.filter(|at| at.index > began_at) else { continue };
+            let mut full = electorate
+                .incoming()
+                .filter(|it| !self.witnesses.contains(it) && self.logs.has_seen(*it));
+            if let Some(voter) = full.find(|it| !self.logs.had_durable(*it, history, at)) {
+                return broken("witness", || {
+                    format!("{witness} lacks group {history} up to {at:?}, and so does {voter}")
+                });
+            }
+        }
+        Ok(())
     }
 
     /// The configuration entries of a record that no log has held before.
@@ -161,6 +197,9 @@ impl Checks {
         else {
             return Ok(());
         };
+        if next.new_voters(before).next().is_some() {
+            self.require_reach(history, next, |_| true)?;
+        }
         let lacks_state = |voter: &Place| {
             !self.machines.had_state(*voter, history)
                 && !self.forced.contains(&(history.group_id, voter.node_id))
@@ -224,6 +263,14 @@ impl Checks {
 
     fn of_machine(&mut self, observation: &Observation<'_>, now: WorldTime) -> Verdict {
         match *observation {
+            Observation::MachineOpened { place, .. }
+            | Observation::Applied { place, .. }
+            | Observation::Saved { place, .. }
+            | Observation::Restored { place, .. }
+                if self.witnesses.contains(&place) =>
+            {
+                broken("witness", || format!("{place} is a witness, and calls its state machine"))
+            }
             Observation::MachineOpened { place, group_id, applied, .. } => {
                 self.ended(place, group_id);
                 self.machines.ended(place, group_id);
@@ -341,6 +388,10 @@ impl Judge for Checks {
                 self.histories.may_form_anew(*group_id, *backup);
                 Ok(())
             }
+            Observation::IsWitness { place } => {
+                self.witnesses.insert(*place);
+                Ok(())
+            }
             Observation::Forced { group_id, node_id } => {
                 self.forced.insert((*group_id, *node_id));
                 Ok(())
@@ -351,7 +402,7 @@ impl Judge for Checks {
                 self.pauses.status(*place, status)?;
                 self.transfers.applied(*place, *group_id, status.applied_index);
                 self.commits.status(*place, history, status, voters, &self.logs)?;
-                if status.ready {
+                if status.ready && !self.witnesses.contains(place) {
                     let known = (&self.logs, &self.commits);
                     self.machines.require_replayed(*place, history, status.applied_index, known)?;
                 }

@@ -82,13 +82,19 @@ impl Checks {
             Some((*place, history, log, identity))
         });
         let held: Vec<_> = held.collect();
+        if let Some(witness) = source.filter(|source| self.witnesses.contains(source)) {
+            return broken("recovery", || format!("group {group_id} continues from {witness}"));
+        }
         let history = source.map(|source| self.histories.of(source, group_id));
         let end = |log: &LogState| (log.term_at(log.last), log.last);
         let own = held.iter().find(|it| Some(it.0) == source).map(|it| end(it.2));
-        let longer = held.iter().find(|(_, of, log, identity)| {
+        let longer = held.iter().find(|(place, of, log, identity)| {
             let is_usable =
                 log.last > 0 && log.unrestored.is_none() && identity.successor.is_none();
-            is_usable && history.is_none_or(|it| it == *of) && Some(end(log)) > own
+            is_usable
+                && !self.witnesses.contains(place)
+                && history.is_none_or(|it| it == *of)
+                && Some(end(log)) > own
         });
         if let Some((longer, ..)) = longer {
             return broken("recovery", || {

@@ -30,6 +30,12 @@ struct ClientNetwork {
 impl NodeRun {
     /// A client in this process that is given the first `count` nodes, and a host that is silent.
     pub fn router(&self, beside: &Node, count: usize) -> libraft::Result<Router> {
+        let (given, network) = self.way_to_nodes(count);
+        Router::beside(beside, Endpoints::new(given, "")?, network)
+    }
+
+    /// The addresses of such a client, and its network.
+    pub fn way_to_nodes(&self, count: usize) -> (Vec<String>, Box<dyn Network>) {
         let mut core = self.hub.core();
         let hosts = core.random.sample((0..count).map(Some).chain([None]).collect(), usize::MAX);
         let address = |host: &Option<usize>| match host {
@@ -47,7 +53,7 @@ impl NodeRun {
         let is_behind_balancer = given == [BALANCER.to_string()];
         let network =
             ClientNetwork { run: self.clone(), hosts, is_behind_balancer, turns: 0.into() };
-        Router::beside(beside, Endpoints::new(given, "")?, Box::new(network))
+        (given, Box::new(network))
     }
 }
 

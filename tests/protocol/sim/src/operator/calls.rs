@@ -44,7 +44,7 @@ impl World {
     fn drawn_change(&mut self, members: &[Member], least: usize) -> (&'static str, Vec<Change>) {
         let of_role =
             |role| members.iter().filter(|member| member.role == role).collect::<Vec<_>>();
-        let voters = of_role(MemberRole::Voter);
+        let voters = [of_role(MemberRole::Voter), of_role(MemberRole::Witness)].concat();
         let learners = of_role(MemberRole::Learner);
         let is_member = |node: &u64| members.iter().any(|member| member.node_id == *node);
         let others: Vec<u64> = (1..=self.nodes.len() as u64).filter(|id| !is_member(id)).collect();

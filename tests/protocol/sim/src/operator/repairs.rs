@@ -7,6 +7,7 @@ use libraft::{Change, Code, Member, MemberRole};
 use super::ReplicaStatus;
 use crate::event::{Time, MS, SECOND};
 use crate::truth::place_of;
+use crate::witnesses::votes;
 use crate::world::World;
 
 /// How long the operator waits before repairing a group that cannot make progress by itself.
@@ -29,7 +30,10 @@ impl World {
             self.forget(group, node);
         }
         if self.is_stuck_for_long(group) {
-            if !self.recover_group(group, self.has_lost_state(group)) {
+            if let Some(witness) = self.stranded_witness(group) {
+                self.hub.count("witnesses that could not catch up");
+                self.empty(witness);
+            } else if !self.recover_group(group, self.has_lost_state(group)) {
                 self.restore(0);
             }
         } else if let Some(led) = self.led(group) {
@@ -42,7 +46,9 @@ impl World {
     /// Whether the operator's patience with a group that cannot make progress has just run out.
     pub fn is_stuck_for_long(&mut self, group: usize) -> bool {
         let lacks_quorum = || self.has_lost_majority(group) || self.awaits_failed_machine(group);
-        let is_stuck = self.has_lost_state(group) || self.led(group).is_none() && lacks_quorum();
+        let is_stuck = self.has_lost_state(group)
+            || self.led(group).is_none() && lacks_quorum()
+            || self.stranded_witness(group).is_some();
         let now = self.now();
         let since = &mut self.groups[group].stuck_since;
         *since = is_stuck.then(|| since.unwrap_or(now));
@@ -101,7 +107,15 @@ impl World {
         } else {
             members.pop();
         }
-        let lost: Vec<usize> = members.iter().map(|(node, _)| node.index).collect();
+        let mut lost: Vec<usize> = members.iter().map(|(node, _)| node.index).collect();
+        // The manual says to name a witness that cannot catch up.
+        if let Some((newest, _)) = self.newest(group) {
+            let is_behind =
+                |it: &usize| self.nodes[*it].is_witness && self.needs_snapshot_of(*it, &newest);
+            lost.extend((0..self.nodes.len()).filter(is_behind));
+            lost.sort_unstable();
+            lost.dedup();
+        }
         self.hub.count("lost majorities");
         self.recover(&lost).is_some_and(|continuing| continuing.contains(&group_id))
     }
@@ -119,22 +133,55 @@ impl World {
             .filter(move |m| self.is_gone(formation, RaftId::new(m.raft_id), place_of(m)))
     }
 
+    /// A witness that cannot catch up while a member is gone, which needs a learner or five voters.
+    fn stranded_witness(&self, group: usize) -> Option<usize> {
+        self.is_healed().then_some(())?;
+        let led = self.led(group)?;
+        let voters = led.members.iter().filter(|it| it.role != MemberRole::Learner).count();
+        self.gone(&led).find(|gone| voters > 4 || !votes(gone))?;
+        let witnesses = led.members.iter().filter(|it| it.role == MemberRole::Witness);
+        let mut present = witnesses.filter(|it| self.gone(&led).all(|gone| gone != *it));
+        let behind = present.find(|it| it.match_index + 1 < led.status.first_index.max(2))?;
+        Some(behind.node_id as usize - 1)
+    }
+
+    fn is_witness(&self, member: &Member) -> bool {
+        self.nodes[member.node_id as usize - 1].is_witness
+    }
+
+    fn full_members<'a>(&self, led: &'a ReplicaStatus) -> Vec<&'a Member> {
+        led.members.iter().filter(|member| !self.is_witness(member)).collect()
+    }
+
+    /// A learner that must get a vote before a witness can have its own back.
+    fn second_full_voter<'a>(&self, led: &'a ReplicaStatus) -> Option<&'a Member> {
+        led.members.iter().find(|it| it.awaits_vote && self.is_witness(it))?;
+        let mut others = self.full_members(led).into_iter().filter(|it| !votes(it));
+        let is_needed = self.full_members(led).len() - others.clone().count() == 1;
+        others.find(|it| is_needed && !it.awaits_vote && self.gone(led).all(|gone| gone != *it))
+    }
+
     /// Adds members to a group of one, and replaces lost members unless the library does so.
     fn complete_members(&mut self, group: usize, led: &ReplicaStatus) {
         let plan = &self.groups[group];
-        if let [only] = &led.members[..] {
-            let others = (0..self.nodes.len()).filter(|node| *node as u64 + 1 != only.node_id);
+        if let [only] = self.full_members(led)[..] {
+            let is_other = |node: &usize| *node as u64 + 1 != only.node_id;
+            let others =
+                (0..self.nodes.len()).filter(is_other).filter(|it| !self.nodes[*it].is_witness);
             let add = if plan.one_voter { Change::add_learner } else { Change::add_voter };
             let others = self.random.sample(others.collect(), 2);
             let steps = others.into_iter().map(|node| add(node as u64 + 1, self.address(node)));
             self.change(group, led, "groups of one that grew", steps.collect());
+        } else if let Some(learner) = self.second_full_voter(led) {
+            let step = Change::promote(learner.node_id).of(learner.incarnation);
+            self.change(group, led, "voters promoted for a witness", vec![step]);
         } else if plan.options.refuse_emptied_nodes {
             self.change(group, led, "steps of replacements", self.replacement(led));
         } else if self.is_healed() && plan.options.standby_after_ms == 0 {
             // Only then is there no pending change that could demote such a node
             // for another reason.
             let is_settled = led.status.commit_index == led.status.last_index;
-            let voters = self.gone(led).filter(|m| m.role == MemberRole::Voter && is_settled);
+            let voters = self.gone(led).filter(|m| votes(m) && is_settled);
             let voters: Vec<_> = voters.map(|gone| (led.status.formation, gone.node_id)).collect();
             self.groups[group].returning.extend(voters);
         }
@@ -142,7 +189,8 @@ impl World {
 
     /// The next step to replace a lost member.
     fn replacement(&self, led: &ReplicaStatus) -> Vec<Change> {
-        let lost = self.gone(led).max_by_key(|member| member.role == MemberRole::Learner);
+        let urgency = |it: &&Member| (it.role == MemberRole::Learner, !self.is_witness(it));
+        let lost = self.gone(led).max_by_key(urgency);
         let Some(lost) = lost else { return Vec::new() };
         let node_id = lost.node_id;
         let node = &self.nodes[lost.node_id as usize - 1];
@@ -180,12 +228,16 @@ impl World {
         if let Some(moved) = self.moved_member(&led.members) {
             return Some(format!("still lists node {} at {}", moved.node_id, moved.address));
         }
-        if led.members.len() == 1 || self.is_changing(group) {
+        if self.full_members(&led).len() == 1
+            || self.second_full_voter(&led).is_some()
+            || self.is_changing(group)
+        {
             return Some("does not get its members".to_string());
         }
-        let votes = |id| led.members.iter().any(|m| m.node_id == id && m.role == MemberRole::Voter);
+        let has_vote = |id| led.members.iter().any(|m| m.node_id == id && votes(m));
         let mut returning = self.groups[group].returning.iter();
-        let (_, node_id) = returning.find(|(of, id)| *of == led.status.formation && !votes(*id))?;
+        let (_, node_id) =
+            returning.find(|(of, id)| *of == led.status.formation && !has_vote(*id))?;
         Some(format!("does not give the emptied node {node_id} its vote again"))
     }
 }

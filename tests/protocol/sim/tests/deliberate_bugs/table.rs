@@ -479,6 +479,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::ForgetTheSizeOfTheLog, &[core("replica::tests::log_limits", "the_log_stays_within_its_limits_however_often_the_replica_restarts")]),
     row(Bug::SaveOutOfTurn, &[core("replica::tests::pauses", "long_snapshots_are_staggered_and_never_stop_the_writes")]),
     row(Bug::LeadWhileSaving, &[core("replica::tests::pauses", "a_member_that_has_just_begun_to_save_does_not_take_over")]),
+    row(Bug::ReleaseWhatOneServerHas, &[core("replica::tests::witness", "what_one_server_and_the_witness_have_acknowledged_outlasts_that_servers_disk")]),
     row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start"), worlds(200)]),
     row(
         Bug::KeepASickLeader,

@@ -4,6 +4,7 @@ package io.libraft;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 
 /**
  * The options of a group on one node. Set {@code groupId}, and set {@code initialMembers}
@@ -464,6 +465,57 @@ public final class GroupOptions extends Options {
      */
     public GroupOptions storeCacheBytes(long storeCacheBytes) {
         set("storeCacheBytes", storeCacheBytes);
+        return this;
+    }
+
+    /**
+     * Experimental: this member is a witness, which votes and keeps the log. Its state machine
+     * is never called, and it serves no proposals or reads. A group with a witness needs two
+     * full voters. A member that has joined its group must be emptied before it changes this
+     * option.
+     *
+     * @param witness By default false.
+     * @return this
+     */
+    public GroupOptions witness(boolean witness) {
+        set("witness", witness);
+        return this;
+    }
+
+    /**
+     * The addresses of some members, which need {@code clientsMax}. If this node is no member
+     * when the group starts on it, it asks them to add it, as an admin client. It does so even
+     * if it was removed. It never forms a group in this way.
+     *
+     * @param join the value
+     * @return this
+     */
+    public GroupOptions join(List<String> join) {
+        set("join", join);
+        return this;
+    }
+
+    /**
+     * With {@code join}, the node becomes a voter if the group has fewer than this many.
+     * Otherwise it stays a learner.
+     *
+     * @param joinVoters By default 3; from 0 to 64.
+     * @return this
+     */
+    public GroupOptions joinVoters(long joinVoters) {
+        set("joinVoters", joinVoters);
+        return this;
+    }
+
+    /**
+     * The client key for {@code join}, with the role admin, or the path of a file that has it.
+     * By default, one is derived from {@code clusterKey}.
+     *
+     * @param joinKey the value
+     * @return this
+     */
+    public GroupOptions joinKey(String joinKey) {
+        set("joinKey", joinKey);
         return this;
     }
 }

@@ -9,7 +9,9 @@ public enum MemberRole {
     /** Receives all entries but does not vote. */
     LEARNER(1),
     /** Still votes. The membership change in progress demotes or removes it. */
-    OUTGOING(2);
+    OUTGOING(2),
+    /** Experimental: votes and keeps the log, but has no state machine. See {@code witness}. */
+    WITNESS(3);
 
     private final int number;
 

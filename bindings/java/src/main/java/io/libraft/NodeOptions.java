@@ -353,4 +353,17 @@ public final class NodeOptions extends Options {
         set("snapshotCompression", snapshotCompression);
         return this;
     }
+
+    /**
+     * The name that nodes share if they may fail together, such as that of a rack or a data
+     * centre. A catalog spreads the voters of each group over the zones. At most 64 bytes. By
+     * default, it is the host of the node's address.
+     *
+     * @param zone the value
+     * @return this
+     */
+    public NodeOptions zone(String zone) {
+        set("zone", zone);
+        return this;
+    }
 }

@@ -48,6 +48,8 @@ public enum ProblemKind {
     BACKUP_OVERDUE(211),
     /** A backup has entries that a recovery of the group has lost. */
     BACKUP_AHEAD(212),
+    /** This witness keeps a growing log for a member that does not store it. */
+    WITNESS_LOG_GROWS(213),
     /** The replica is out of service. */
     GROUP_FAILED(301),
     /** This replica was removed from the group. */
@@ -80,6 +82,8 @@ public enum ProblemKind {
     AWAITS_RESTORE(315),
     /** Another node still has a replica of an earlier formation, which has no leader. */
     INACTIVE_SECOND_GROUP(316),
+    /** This node has asked to join the group, so far in vain. */
+    JOIN_FAILS(317),
     /** The group has no leader that this node knows. */
     NO_LEADER(401),
     /** The leader commits nothing. */
@@ -124,6 +128,10 @@ public enum ProblemKind {
     CATALOG_FULL(606),
     /** The catalog lists a group of which no node has a replica. */
     NO_REPLICA(607),
+    /**
+     * Some groups have a majority of their voters in one zone, although that can be avoided.
+     */
+    ZONE_HAS_MAJORITY(608),
     /** The store refuses writes that need more space. */
     STORE_FULL(701),
     /** The store refuses new idempotency keys. */
