@@ -50,7 +50,11 @@ impl<'a> Survivors<'a> {
                            restore a backup";
             return refuse(Code::InvalidArgument, message.into());
         };
-        let lost = self.lost_directories();
+        let is_earlier = |listed: &PeerIdentity, own: PeerIdentity| {
+            let PeerIdentity { node_id, incarnation } = *listed;
+            let is_own = incarnation == own.incarnation || incarnation.stands_for(own.incarnation);
+            node_id == own.node_id && !is_own && !incarnation.is_nil()
+        };
         for (position, inventory) in self.inventories.iter().enumerate() {
             let directory = inventory.directory;
             let node_id = inventory.node_id();
@@ -73,7 +77,7 @@ impl<'a> Survivors<'a> {
                 (Code::WrongIdentity, why.into())
             } else if self.named.contains(&node_id)
                 && self.listed.contains_key(&directory)
-                && lost.iter().all(|it| it.node_id != node_id)
+                && self.listed.keys().chain(&self.recorded).all(|it| !is_earlier(it, directory))
             {
                 let why = "is of its only directory, but the node is named as lost: leave out the \
                            one or the other";

@@ -201,6 +201,23 @@ fn every_member_needs_an_inventory_or_a_name_among_the_lost() {
 }
 
 #[test]
+fn a_node_that_has_forgotten_a_group_and_was_then_emptied_can_be_named_as_lost() {
+    let mut membership = voters(&[1, 2, 3]);
+    membership.members[2].mark_lost();
+    let emptied = PeerIdentity { node_id: 3, incarnation: Uuid([33; 16]) };
+    membership.members.push(MemberRecord::new(
+        RaftId::new(4),
+        emptied,
+        "",
+        ConfiguredRole::Learner,
+    ));
+    let own = StoredReplica { memberships: vec![membership.to_bytes()], ..replica(1, &[], (1, 9)) };
+    let inventories = [with(own), Inventory { directory: emptied, ..node(3, []) }];
+    assert_eq!(refusal(&inventories, &[2]), Code::UnknownMember);
+    plan(&inventories, &[2, 3]).unwrap();
+}
+
+#[test]
 fn inventories_that_contradict_each_other_make_no_plan() {
     let of = |node_id| with(replica(node_id, &[1, 2, 3], (1, 9)));
     assert_eq!(refusal(&[], &[1]), Code::InvalidArgument);
