@@ -17,7 +17,7 @@ use crate::target::GroupTarget;
 use crate::text::{shown, text};
 use crate::via::OF_QUESTIONS;
 
-/// Call a command or a query of a replicated object, and print its result as JSON
+/// Experimental: call a command or a query of a replicated object, and print its result as JSON
 ///
 /// A command is applied once, also through a failover. The exit code is 1 if the method raises an
 /// exception, or if the call is refused or takes longer than --timeout, by default 10 s.

@@ -89,6 +89,8 @@ export function context(): Context {
  *
  * It does not wait for a leader. The options are those of `Store.open`, and it fails as `Node.open`
  * and `startGroup` do. One process opens a directory, and others {@link connect} to it.
+ *
+ * @experimental
  */
 export async function replicate<T extends object>(instance: T, options: StoreOptions) {
   const machine = new ObjectStateMachine(instance);
@@ -116,7 +118,11 @@ export async function replicate<T extends object>(instance: T, options: StoreOpt
   }
 }
 
-/** Reaches an object of either language, by default within 10 s. Only the marks of `type` count. */
+/**
+ * Reaches an object of either language, by default within 10 s. Only the marks of `type` count.
+ *
+ * @experimental
+ */
 export async function connect<T>(type: MarkedClass<T>, options: ConnectOptions) {
   marksOf(type);
   const { addresses, clientKey, directory, groupId, timeoutMs = 10_000, ...others } = options;
@@ -132,7 +138,11 @@ function owning<T, P>(owner: Node | Client, parts: P, methods: Methods<T>): Repl
   return { close, ...parts, ...methods, [Symbol.asyncDispose]: close };
 }
 
-/** Gives the marked methods of a class for a group that runs here, or for one of a client. */
+/**
+ * Gives the marked methods of a class for a group that runs here, or for one of a client.
+ *
+ * @experimental
+ */
 export function proxy<T>(type: MarkedClass<T>, via: Group | Client, groupId: Id = 1): Methods<T> {
   const ids = via instanceof Group ? [] : [groupId];
   const marks = [...marksOf(type).values()];
@@ -214,6 +224,8 @@ function marksOf(type: MarkedClass<any>): Map<string, Mark> {
  *
  * Throws `INVALID_ARGUMENT` if the default snapshot cannot hold the object. A class replaces that
  * snapshot with the methods `saveSnapshot` and `restoreSnapshot` of a state machine.
+ *
+ * @experimental
  */
 export class ObjectStateMachine {
   /** The newest version that a command names: pass it to `startGroup`. */

@@ -1,4 +1,4 @@
-//! Groups that are created, moved and deleted while the cluster runs.
+//! Experimental: groups that are created, moved and deleted while the cluster runs.
 //!
 //! The catalog is an ordinary group that every node runs. It records which other groups exist, and
 //! which nodes have their replicas. Each node starts the groups that the catalog gives it, and

@@ -1,6 +1,6 @@
-//! Inspects, verifies and repairs the directory of a stopped node, as the commands of `raftctl`
-//! with the same names do. A program with a [`CheckpointStore`](crate::CheckpointStore) must offer
-//! these calls to its operators, because `raftctl` cannot open that store.
+//! Experimental: inspects, verifies and repairs the directory of a stopped node, as the commands of
+//! `raftctl` with the same names do. A program with a [`CheckpointStore`](crate::CheckpointStore)
+//! must offer these calls to its operators, because `raftctl` cannot open that store.
 //!
 //! Each function takes the options with which the node is opened. It uses the directories and the
 //! `checkpoint_store`, and never calls a `snapshot_storage`. If `cluster` or `node_id` is set, it

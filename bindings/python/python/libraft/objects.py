@@ -1,5 +1,6 @@
 """Replicated objects: the marked methods of an ordinary class are a state machine.
 
+Experimental: this interface may change in any release. Its entries and snapshots stay readable.
 docs/guides/objects.md is the guide.
 """
 
@@ -222,7 +223,7 @@ def _marks_of(cls: type) -> dict[str, _Mark]:
 
 
 class ObjectStateMachine(StateMachine):
-    """The state machine of a new object, for `Node.start_group`, a catalog or a test.
+    """Experimental: the state machine of a new object, for `start_group`, a catalog or a test.
 
     Raises ArgumentTypeError if the default snapshot cannot hold the object. A class replaces that
     snapshot with the methods `save_snapshot` and `restore_snapshot` of a StateMachine.
@@ -332,7 +333,7 @@ def _decode(data: bytes, *, is_command: bool) -> dict[str, Any] | None:
 
 
 def proxy(cls: type[_T], target: Group | Client | AsyncClient, group_id: int = 1) -> _T:
-    """Gives the marked methods of `cls` for a group that runs here, or for one of a client."""
+    """Experimental: gives the marked methods of `cls` for a group here, or one of a client."""
     ids = () if isinstance(target, Group) else (group_id,)
     target = AsyncClient(target) if isinstance(target, Client) else target
     methods: Any = {mark.name: Method(mark, target, ids) for mark in _marks_of(cls).values()}
@@ -385,7 +386,7 @@ def replicate(
     group_id: int = 1,
     **options: Any,
 ) -> Replicated[_T]:
-    """Opens a node that replicates a new object. From now on, use only its proxy.
+    """Experimental: opens a node that replicates a new object. From now on, use only its proxy.
 
     Blocks while the log is recovered, but not until there is a leader. The arguments are those of
     `Store.open`: `options` are any others of `Node.open` and `Node.start_group`, and so are the
@@ -417,7 +418,7 @@ def connect(
     group_id: int = 1,
     timeout: _Wait = 10.0,
 ) -> Replicated[_T]:
-    """Reaches an object of either language, and blocks until a node has answered.
+    """Experimental: reaches an object of either language, and blocks until a node has answered.
 
     Give `addresses` as to `Client.connect`, or a `directory` as to `Client.attach`. Only the marks
     and signatures of `cls` are used.

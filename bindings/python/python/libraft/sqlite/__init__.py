@@ -13,6 +13,7 @@
         print(connection.execute("SELECT sum(cents) FROM payments").fetchone())
 
 Other processes use a DatabaseClient. docs/guides/sqlite.md has the guarantees and their limits.
+Experimental: this interface may change in any release. Its files and entries stay readable.
 """
 
 import sys

@@ -196,7 +196,7 @@ class AnyDatabase(abc.ABC):
 
 
 class Database(AnyDatabase):
-    """Proposes commands to a SqliteStateMachine and reads its database, on any member.
+    """Experimental: proposes commands to a SqliteStateMachine and reads it, on any member.
 
     Every method may be called from any thread. They block, so they are refused in `execute`; a
     coroutine uses those that begin with `a`, such as `apropose`.
@@ -313,7 +313,7 @@ class Database(AnyDatabase):
 
 
 class DatabaseClient(AnyDatabase):
-    """Proposes commands to a SqliteStateMachine and queries its database, from any process.
+    """Experimental: proposes commands to a SqliteStateMachine and queries it, from any process.
 
     Every method may be called from any thread, and has the retries, results and errors of that of
     a Database. Each command is preceded by a small query. A member of 1.0.0-rc.1 answers none, so

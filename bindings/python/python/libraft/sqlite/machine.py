@@ -63,7 +63,7 @@ class Context:
 
 
 class SqliteStateMachine(OnDiskStateMachine[View]):
-    """A state machine whose state is the SQLite database at `path`. Implement `execute`.
+    """Experimental: a state machine for the SQLite database at `path`. Implement `execute`.
 
     Pass an instance to `Node.start_group`, and then both to `Database`. The file and its folder are
     created if they are missing. The file and its `-wal` file belong to the node's data directory:
