@@ -89,7 +89,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kv
-          image: raftctl:1.0.0-rc.1
+          image: raftctl:1.0.0-rc.2
           # No shell in between, so that it receives SIGTERM, and SIGHUP as process 1.
           command: [raftctl, serve]
           args:
