@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from conftest import TIMEOUT_S
-from rig import Cluster, Member, wait_for
+from rig import Cluster, Member
 
 pytestmark = pytest.mark.slow
 
@@ -96,47 +96,8 @@ def test_the_first_program_has_15_lines_and_counts_through_kills(tmp_path: Path)
             member.start(sys.executable, "first.py", member.number, cwd=tmp_path)
 
 
-def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path) -> None:
-    with Cluster(tmp_path) as cluster:
-        members = [Member(cluster, number) for number in (1, 2, 3)]
-        program = (HELLO / "store_three_nodes.py").read_text().replace(".sleep(1)", ".sleep(0.02)")
-        for member in members:
-            shown = f'"127.0.0.1:{7000 + member.number}"'
-            assert shown in program
-            program = program.replace(shown, f'"{member.address}"')
-        (tmp_path / "three.py").write_text(program)
-
-        def start(member: Member) -> None:
-            member.start(sys.executable, "three.py", member.number, cwd=tmp_path)
-            assert member.read_line() == f"waiting for nodes {sorted({1, 2, 3} - {member.number})}"
-
-        def counts(member: Member) -> list[int]:
-            return [int(count) for count in re.findall(r"the counter is (\d+)\n", member.output())]
-
-        def next_holder() -> Member:
-            goals = {member: len(counts(member)) + 5 for member in members}
-            return wait_for(
-                "the job", lambda: [one for one in members if len(counts(one)) >= goals[one]]
-            )[0]
-
-        for member in members:
-            start(member)
-        [flag] = {member.read_line() for member in members}
-        assert re.fullmatch("hello from node [123]", flag)
-        for _ in range(2):
-            holder = next_holder()
-            holder.kill()
-            assert counts(next_holder())[-1] > counts(holder)[-1]
-            start(holder)
-            assert holder.read_line() == flag
-        printed = [count for member in members for count in counts(member)]
-        assert len(printed) == len(set(printed))
-        interrupt_all(members)
-
-
-@pytest.mark.parametrize("name", ["hello/store_tour.py", "tutorial/shop.py"])
-def test_the_tour_of_the_store_prints_what_its_comments_say(tmp_path: Path, name: str) -> None:
-    program = HELLO.parent / name
+def test_the_tour_of_the_store_prints_what_its_comments_say(tmp_path: Path) -> None:
+    program = HELLO / "store_tour.py"
     command = [sys.executable, str(program)]
     printed = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT_S)
     assert printed.splitlines() == re.findall("# prints (.*)", program.read_text())

@@ -27,5 +27,5 @@ class Bank:
 
 
 def check(account, cents):
-    if type(account) is not str or type(cents) is not int or not 0 < cents < 10**12:
+    if type(account) is not str or type(cents) is not int or not 0 < cents < 10**9:
         raise ValueError("give an account's name, and a positive number of cents")
