@@ -32,7 +32,7 @@ fn no_bytes_from_the_network_do_harm() {
 /// Nodes and clients of version 1.0 send these bytes. Seeds may be added, but none may change.
 #[test]
 fn messages_and_requests_have_the_bytes_of_version_1_0() {
-    let frozen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/1.0/wire");
+    let frozen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/1.0.0-rc.1/wire");
     for name in ["handshake", "messages", "control", "store", "store-command", "catalog"] {
         let target = targets::TARGETS.iter().find(|target| target.name == name).unwrap();
         let hex = |seed: Vec<u8>| String::from_iter(seed.iter().map(|byte| format!("{byte:02x}")));

@@ -139,7 +139,7 @@ add_manual_program(c-hello-store "${hello}/store.c" "${counts_runs}")
 
 # The include guards of the frozen headers hide the current ones. A test of a later function belongs
 # under `#if LIBRAFT_VERSION_NUMBER`.
-set(frozen "${PROJECT_SOURCE_DIR}/tests/frozen/1.0")
+set(frozen "${PROJECT_SOURCE_DIR}/tests/frozen/1.0.0-rc.2")
 foreach(name calls client events machine queue records snapshot storage store)
   add_test_program(c-frozen-${name} frozen ${name}.c)
   target_compile_options(c-frozen-${name} PRIVATE -include "${frozen}/libraft_store.h")

@@ -4,6 +4,7 @@ data.py check            each tests/frozen/*/data.tar.gz
 data.py write VERSION    writes that file with this build, when a release is frozen
 """
 
+import contextlib
 import shutil
 import sys
 import tarfile
@@ -17,6 +18,9 @@ WORK = FROZEN.parents[1] / "target/frozen"
 ALONE = {1: "127.0.0.1:0"}
 LIST, STORE, BANK, CATALOG, TENANT = 1, 2, 3, 4, 70
 YEAR_S = 365 * 86_400
+BACKUP_KEY = (
+    "libraft-backup-1-f48c77b749c1f899394cab2b80330b08e8eeb64226ce0d784973c1d687a55663c1465df3"
+)
 # The large entries push the first ones out of the journal, into sled and its value files.
 BEFORE_SNAPSHOT = [b"first", b"second"]
 AFTER_SNAPSHOT = [b"third", *(bytes([number]) * 200_000 for number in range(20)), b"last"]
@@ -72,6 +76,48 @@ class Program(libraft.GroupFactory):
         raise AssertionError("no group was deleted")
 
 
+class Counter:
+    count = 0
+
+    @libraft.command
+    def add(self, amount):
+        self.count += amount
+        return self.count
+
+
+class SecondLevel:
+    """Another node, with what 1.0.0-rc.1 could not write."""
+
+    def __init__(self, folder, **options):
+        self.node = libraft.Node.open(
+            cluster="frozen", node_id=1, directory=folder / "raft", snapshot_compression=True
+        )
+        options |= {"initial_members": ALONE, "backup_key": BACKUP_KEY}
+        self.store = self.node.start_store(STORE, store_directory=folder / "store", **options)
+        machine = libraft.ObjectStateMachine(Counter())
+        self.counter = libraft.proxy(Counter, self.node.start_group(LIST, machine, **options))
+
+    def add_once(self, amount):
+        return self.counter.add.options(idempotency_key=f"add-{amount}")(amount)
+
+    def write(self, archive):
+        for amount in (1, 2):
+            self.add_once(amount)
+            self.store.put(f"key-{amount}", "value" * 200)
+            for group_id in (LIST, STORE):
+                # The second backup is an increment.
+                self.node.group(group_id).backup(archive).result()
+                self.node.group(group_id).take_snapshot().result()
+        self.add_once(4)
+
+    def check(self):
+        assert self.store.get("key-2").text == "value" * 200
+        self.add_once(4)
+        with contextlib.suppress(libraft.Error):  # a snapshot has the key, but not its result
+            self.add_once(1)
+        assert self.counter.add(0) == 7
+
+
 def write(version):
     folder = fresh(WORK / "written")
     key = libraft.generate_cluster_key()
@@ -101,15 +147,20 @@ def write(version):
         for data in AFTER_SNAPSHOT:
             program.group.propose(data).result()
 
+    second = SecondLevel(folder / "second")
+    with second.node:
+        second.write(libraft.DirectoryStorage(folder / "second-archive"))
+
     def anonymous(member):
         member.uid = member.gid = 0
         member.uname = member.gname = ""
         return member
 
     # The reserve has no content, and a node creates it again.
-    (folder / "node/raft/log/reserve").unlink()
+    for reserve in folder.glob("*/raft/log/reserve"):
+        reserve.unlink()
     with tarfile.open(FROZEN / version / "data.tar.gz", "w:gz") as packed:
-        for name in ("node", "archive", "keys"):
+        for name in ("node", "archive", "keys", "second", "second-archive"):
             packed.add(folder / name, name, filter=anonymous)
 
 
@@ -134,6 +185,14 @@ def check_backups(folder):
     with program.node:
         check_state(program, BEFORE_SNAPSHOT, [(300,)])
         assert program.store.get("after") is None
+
+
+def check_second_level(folder):
+    restoring = {"restore_from": libraft.DirectoryStorage(folder / "second-archive")}
+    for name, options in (("second", {}), ("second-restored", restoring)):
+        second = SecondLevel(folder / name, **options)
+        with second.node:
+            second.check()
 
 
 def check_state(program, items, payments):
@@ -165,6 +224,8 @@ def check():
             packed.extractall(folder)
         check_directory(folder)
         check_backups(folder)
+        if path.parent.name != "1.0.0-rc.1":
+            check_second_level(folder)
     print(f"{2 * len(releases)} passed")
 
 

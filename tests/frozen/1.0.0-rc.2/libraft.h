@@ -114,7 +114,8 @@
 //
 // The OUTCOME of an error says whether the call had an effect. After LIBRAFT_OUTCOME_REJECTED it
 // had none, and never will. After LIBRAFT_OUTCOME_UNKNOWN it may take effect, now or later: check
-// the state before you repeat it. libraft_error_retriable says whether to simply call again.
+// the state before you repeat it. After LIBRAFT_OUTCOME_APPLIED its entry has reached `apply`, as a
+// refused one has. libraft_error_retriable says whether to simply call again.
 //
 // Comments name only the errors that are special to a function. These are common:
 //
@@ -162,8 +163,8 @@
 // CLIENTS
 //
 // A CLIENT proposes to any group and queries it, from any process. It has no directory and no vote.
-// Get one from libraft_client_connect, or from libraft_node_client for groups on other nodes. A
-// query goes to the `query` callback of one member's state machine.
+// Get one from libraft_client_connect or libraft_client_attach, or from libraft_node_client for
+// groups on other nodes. A query goes to the `query` callback of one member's state machine.
 //
 // If that member dies, hangs, loses its leader or gives up its replica, the client finds another.
 // It repeats a query, and any call that was rejected, until the timeout: by default 10 seconds. The
@@ -334,6 +335,9 @@
 // The group is still forming: some of its initial members have not connected to each other
 // yet.
 #define LIBRAFT_ERR_FORMING 207
+// The group is not in the `expected_term` of the proposal, so the entry is not appended.
+// Decide again from the current state.
+#define LIBRAFT_ERR_TERM_MISMATCH 208
 // There is no such group on this node. A client gets this code if no node has the group.
 #define LIBRAFT_ERR_GROUP_NOT_FOUND 301
 // The group already runs on this node.
@@ -378,8 +382,8 @@
 // automatically when they are available.
 #define LIBRAFT_ERR_RESOURCE_EXHAUSTED 410
 // `apply` failed, and the group stopped on this node. Every member applies the same entry, so
-// `apply` fails on all of them, and again after a restart. Check a command before you propose
-// it, and let `apply` return errors as results.
+// `apply` fails on all of them, and again after a restart. Let `apply` refuse a bad command
+// instead.
 #define LIBRAFT_ERR_APPLY_FAILED 501
 // `open` of the state machine failed, so the group did not start on this node.
 #define LIBRAFT_ERR_OPEN_FAILED 502
@@ -394,6 +398,12 @@
 #define LIBRAFT_ERR_SYNC_FAILED 506
 // `query` failed, or the state machine has none. The group continues.
 #define LIBRAFT_ERR_QUERY_FAILED 507
+// `apply` has refused the entry, on every member. The message is the program's. The group
+// continues.
+#define LIBRAFT_ERR_ENTRY_REFUSED 508
+// An entry with this idempotency key has reached `apply`, but this member no longer has its
+// result. The entry was not applied again. Read the state to learn what it did.
+#define LIBRAFT_ERR_ALREADY_APPLIED 509
 // The address to listen on is in use.
 #define LIBRAFT_ERR_ADDRESS_IN_USE 601
 // An address has the wrong form, or its host name cannot be resolved.
@@ -414,7 +424,7 @@
 #define LIBRAFT_ERR_COMPACTED 801
 // The store has not reached the revision yet.
 #define LIBRAFT_ERR_FUTURE_REVISION 802
-// The write would exceed the quota of the store, or its table of idempotency keys is full.
+// The write would exceed the quota of the store, or a table of idempotency keys is full.
 // Delete keys, wait for compaction or expiry, or raise the limit.
 #define LIBRAFT_ERR_QUOTA_EXCEEDED 803
 // The lease has expired or was revoked, or its holder could not renew it in time.
@@ -427,7 +437,7 @@
 // The library detected a state that should be impossible, which is a defect. Please report it.
 #define LIBRAFT_ERR_INTERNAL 902
 
-// The proposal was committed and applied. An error never has this outcome.
+// The proposal was committed and has reached `apply`, which may have refused it.
 #define LIBRAFT_OUTCOME_APPLIED 0
 // The call had no effect, and never will have one. It is safe to retry.
 #define LIBRAFT_OUTCOME_REJECTED 1
@@ -495,6 +505,14 @@
 #define LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED 208
 // Scheduled backups fail.
 #define LIBRAFT_PROBLEM_BACKUPS_FAIL 209
+// A member has no room for the snapshot that it needs from this node.
+#define LIBRAFT_PROBLEM_SNAPSHOT_REFUSED 210
+// The state has changed, but this member's `backup_to` has no recent backup of it.
+#define LIBRAFT_PROBLEM_BACKUP_OVERDUE 211
+// A backup has entries that a recovery of the group has lost.
+#define LIBRAFT_PROBLEM_BACKUP_AHEAD 212
+// This witness keeps a growing log for a member that does not store it.
+#define LIBRAFT_PROBLEM_WITNESS_LOG_GROWS 213
 // The replica is out of service.
 #define LIBRAFT_PROBLEM_GROUP_FAILED 301
 // This replica was removed from the group.
@@ -527,6 +545,8 @@
 #define LIBRAFT_PROBLEM_AWAITS_RESTORE 315
 // Another node still has a replica of an earlier formation, which has no leader.
 #define LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP 316
+// This node has asked to join the group, so far in vain.
+#define LIBRAFT_PROBLEM_JOIN_FAILS 317
 // The group has no leader that this node knows.
 #define LIBRAFT_PROBLEM_NO_LEADER 401
 // The leader commits nothing.
@@ -571,6 +591,8 @@
 #define LIBRAFT_PROBLEM_CATALOG_FULL 606
 // The catalog lists a group of which no node has a replica.
 #define LIBRAFT_PROBLEM_NO_REPLICA 607
+// Some groups have a majority of their voters in one zone, although that can be avoided.
+#define LIBRAFT_PROBLEM_ZONE_HAS_MAJORITY 608
 // The store refuses writes that need more space.
 #define LIBRAFT_PROBLEM_STORE_FULL 701
 // The store refuses new idempotency keys.
@@ -618,6 +640,14 @@
 // no majority has equal states, the event is emitted for each member. See
 // `state_comparison_interval_ms`. Fields: `node_id`, `index`.
 #define LIBRAFT_EVENT_STATE_DIFFERS 12
+// This member leads, and its state machine has applied the entries of all earlier terms. Begin
+// a leader's work here, and propose with this term as `expected_term`. A subscriber that comes
+// later gets this event first. Fields: `term`.
+#define LIBRAFT_EVENT_LEADER_START 13
+// This member no longer leads, is out of service, or has to restore its state. For each
+// subscriber, exactly one such event follows each start, with the term of that start. Fields:
+// `term`.
+#define LIBRAFT_EVENT_LEADER_STOP 14
 
 // Adds a node as a learner: it receives all entries but does not vote.
 #define LIBRAFT_CHANGE_ADD_LEARNER 1
@@ -654,6 +684,7 @@
 // The state machine keeps its own state on disk. At `open`, it reports the index of the last entry
 // that it has applied.
 //
+// - Store the index of every entry, also of one that is refused or changes nothing.
 // - Store the index of the last entry in the same transaction as its effect. Save it with each
 //   snapshot, too: after a restore, `open` must report the index of the restored state.
 // - Automatic snapshots hold no state. They only let the log be compacted. `prepare_snapshot` and
@@ -674,7 +705,7 @@
 #define LIBRAFT_REQUEST_SAVE_SNAPSHOT 5
 // Replace the state by a snapshot. See libraft_restore_snapshot_callback.
 #define LIBRAFT_REQUEST_RESTORE_SNAPSHOT 6
-// Answer the query of a client. See libraft_query_callback.
+// Answer a query. See libraft_query_callback.
 #define LIBRAFT_REQUEST_QUERY 7
 
 // A call that takes time, and then its result: see CALLS.
@@ -686,7 +717,7 @@ typedef struct libraft_client libraft_client;
 // Why a function or a call failed: see ERRORS.
 typedef struct libraft_error libraft_error;
 
-// A part of a node that the program supplies: see libraft_experimental.h.
+// An addition to the options of a node or a group: see libraft_experimental.h.
 typedef struct libraft_extension libraft_extension;
 
 // One Raft group on one node.
@@ -699,6 +730,10 @@ typedef struct libraft_names libraft_names;
 // The membership of a process in a cluster. It has an identity, an address and a data directory,
 // and runs any number of groups.
 typedef struct libraft_node libraft_node;
+
+// The answers to a query: the current one, and then each whose bytes differ from the last. Call
+// libraft_query_watch_take until it gives NULL, and then wait for libraft_query_watch_ready.
+typedef struct libraft_query_watch libraft_query_watch;
 
 // A queue that delivers completions, and requests to state machines, without callbacks. The
 // program polls it.
@@ -723,7 +758,8 @@ typedef struct libraft_snapshot_writer libraft_snapshot_writer;
 // libraft_storage_open_directory.
 typedef struct libraft_storage libraft_storage;
 
-// A backup of a group.
+// A backup of a group. If it is encrypted and was listed without its key, only the fields that
+// its name reveals are set.
 typedef struct libraft_backup {
   size_t struct_size;
   // The group's id.
@@ -732,12 +768,13 @@ typedef struct libraft_backup {
   uint64_t index;
   // The term of that entry.
   uint64_t term;
-  // The length of the state in bytes.
+  // The length of the state in bytes, as of the full backup of its chain.
   uint64_t bytes;
-  // Bytes of the state that were written because its chain did not have them yet. 0 if nothing
-  // was applied since an earlier backup; `backup` then returns that backup.
+  // The bytes of the state or the entries that were written for it, after compression. 0 if
+  // nothing was applied since an earlier backup; `backup` then returns that backup.
   uint64_t written_bytes;
-  // Identifies the backup in its archive.
+  // Identifies the backup in its archive. Wherever a name is taken, `FOLDER@INDEX` means the
+  // state after that entry. The folder is a group's id, or any longer part of a name.
   const char *name;
   // The folder of its chain: a full backup and its increments, which are removed together.
   const char *chain;
@@ -787,9 +824,9 @@ typedef struct libraft_completion {
   // In a callback or a queue, a handle of the call for its getter. NULL for proposals, queries
   // and libraft_group_read_index, whose result is the completion.
   struct libraft_call *call;
-  // The index of the proposed entry, or that of libraft_group_read_index. 0 for a client.
+  // The index of the proposed entry, or that of libraft_group_read_index.
   uint64_t index;
-  // The term of the proposed entry. 0 for a client.
+  // The term of the proposed entry. Both are 0 if a node of 1.0.0-rc.1 has answered a client.
   uint64_t term;
   // What `apply` has set as the result of the proposed entry, or `query` as its answer. No
   // NUL follows it.
@@ -800,6 +837,20 @@ typedef struct libraft_completion {
   // How many completions the call has: 1, except for a batch.
   size_t count;
 } libraft_completion;
+
+// The answer to a query. Pass it as `after` to wait for a change.
+typedef struct libraft_query_answer {
+  size_t struct_size;
+  // Identifies the group's history. A restore or a recovery begins another, whose indexes cannot
+  // be compared with these.
+  const char *formation;
+  // The member had applied the log up to here before the query began. The answer includes all of
+  // these entries, and may include later ones.
+  uint64_t index;
+  // What the state machine has answered.
+  const char *result;
+  size_t result_len;
+} libraft_query_answer;
 
 // One step of a membership change.
 typedef struct libraft_member_change {
@@ -844,6 +895,20 @@ typedef struct libraft_call_options {
   // which saves a thread switch.
   int32_t quick;
   int32_t reserved0;
+  // This field and those after it are only for libraft_group_propose and libraft_client_propose.
+  // Other functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
+  //
+  // Makes the call safe to repeat, from any process: an entry whose key the group knows is not
+  // applied, and its caller gets the first result. The key is copied. NULL means none.
+  const void *idempotency_key;
+  size_t idempotency_key_len;
+  // The entry is appended in this term, or the call fails with LIBRAFT_ERR_TERM_MISMATCH. 0
+  // means any term, so take it from LIBRAFT_EVENT_LEADER_START: `leading_term` may be 0 by now.
+  uint64_t expected_term;
+  // 1 has the library generate a key, if there is none. A call with a key is repeated through
+  // failovers until its timeout, and its entry is applied at most once.
+  int32_t idempotent;
+  int32_t reserved1;
 } libraft_call_options;
 
 // How a client reaches a cluster. Set `addresses`.
@@ -854,7 +919,21 @@ typedef struct libraft_connect_options {
   // From libraft_generate_client_key or `raftctl client-key`, or the path of a file that has it.
   // NULL for nodes whose connections are plain.
   const char *client_key;
+  // How long connecting may take. 0 means no limit.
+  uint64_t timeout_ms;
 } libraft_connect_options;
+
+// The options of a query.
+typedef struct libraft_query_options {
+  size_t struct_size;
+  // The `formation` of an earlier answer, or NULL. The query waits until `apply` has had an
+  // entry after that answer. The wait also ends if the group has another formation, if the
+  // member loses its leader, and shortly before the timeout. The call then returns the current
+  // answer, which may be the same.
+  const char *after_formation;
+  // The `index` of that answer.
+  uint64_t after_index;
+} libraft_query_options;
 
 // Which backup to find.
 typedef struct libraft_find_options {
@@ -865,6 +944,11 @@ typedef struct libraft_find_options {
   // Also reads the whole backup, and verifies the hash of each block.
   int32_t verify;
   int32_t reserved0;
+  // Finds the state after this entry instead, in the newest formation, even of a deleted group.
+  // Fails with LIBRAFT_ERR_NOT_FOUND if that lacks it. 0 means no such entry.
+  uint64_t index;
+  // The group's option of this name.
+  const char *backup_key;
 } libraft_find_options;
 
 // The leader of a group, as far as this node knows.
@@ -926,16 +1010,18 @@ typedef struct libraft_group_status {
   // A problem that keeps this replica from working normally, if there is one. The replica keeps
   // running, and the warning clears when the problem is resolved. May be NULL.
   const struct libraft_error *warning;
-  // The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
-  // on other members it is 0.
+  // The index of the newest backup that this member has seen in its `backup_to`; 0 if there is
+  // none.
   uint64_t backup_index;
-  // How long ago a verified backup in `backup_to` was last known to hold the current state, in
-  // milliseconds. It stays low while the group is idle. If no backup is known, this is the time
-  // since the member became the leader. Only the leader knows it; on other members it is 0.
+  // For how long that backup has lacked a change of the state, in milliseconds. It is 0 while
+  // the group is idle. A member that does not lead reports this as of its last look.
   uint64_t backup_age_ms;
-  // Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it.
-  // May be NULL.
+  // Why the last scheduled backup or look at `backup_to` failed, if it did. It is retried. May
+  // be NULL.
   const struct libraft_error *backup_failure;
+  // The term in which this member leads, once its state machine has applied the entries of all
+  // earlier terms. Otherwise 0. Events announce its start and its stop.
+  uint64_t leading_term;
 } libraft_group_status;
 
 // A member of a group.
@@ -977,7 +1063,7 @@ typedef struct libraft_event {
   int32_t kind;
   // The replica's new role. One of LIBRAFT_ROLE_...
   int32_t role;
-  // The current term.
+  // The current term; at the end of a leadership, the term of its start.
   uint64_t term;
   // The index that the event is about: the snapshot's, the one since which the membership is in
   // force, or the one at which states were compared.
@@ -1034,6 +1120,13 @@ typedef struct libraft_initial_member {
 // - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
 //   slightly lagging follower needs no snapshot. Fewer stay if they exceed `snapshot_log_bytes`,
 //   or if the logs of all groups together grow too large. By default 10,000.
+// - `idempotency_window_ms`: An idempotency key of a proposal is kept for at least this long. The
+//   leader's value holds for all members. A store has limits of its own. By default 10 min; from 1
+//   s to 365 days.
+// - `idempotency_keys_max`: How many idempotency keys the group keeps, at about 128 bytes of
+//   memory each. Above that, new keys fail with LIBRAFT_ERR_QUOTA_EXCEEDED. Generated keys count
+//   one for each call that a process has had in flight at once. The leader's value holds for all
+//   members. By default 2,000,000; from 1 to 16,777,216.
 // - `snapshot_transfer_timeout_ms`: How long the state machine or the storage may keep a snapshot
 //   waiting without progress. After that, a save counts as failed, and a transfer is retried and
 //   resumes where it stopped. A snapshot that makes progress has no time limit. By default 10 min;
@@ -1061,15 +1154,26 @@ typedef struct libraft_initial_member {
 // - `standby_after_ms`: If the leader has not heard from a voter for this long, a learner that has
 //   caught up replaces it. The voter is demoted to a learner, and serves as a standby when it
 //   returns. 0 means never. By default 0.
-// - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
-//   the state does not change. By default 60 min; from 1 ms to 365 days.
-// - `retained_backups`: At least this many of the newest backups stay in `backup_to`. Older ones
-//   are removed once a newer backup has been verified, unless `retained_backup_days` keeps them or
-//   a backup that stays builds on them. Backups from before a restore, a recovery or a deletion of
-//   the group are never removed. If both options are 0, all backups stay. By default 0; from 0 to
-//   100,000.
+// - `backup_interval_ms`: How often the entries that were applied since the last backup are added
+//   to `backup_to`. If all disks are lost, so are the writes of about this long. By default 1 min;
+//   from 1 ms to 365 days.
+// - `retained_backups`: At least this many of the newest backups stay in `backup_to`, full ones
+//   and increments alike. A chain is removed when a later one has been verified, and neither this
+//   option nor `retained_backup_days` nor `backup_retention_ms` keeps any of its backups. If all
+//   three are 0, all chains stay. So do those from before a restore, a recovery or a deletion. By
+//   default 0; from 0 to 100,000.
 // - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 //   of the most recent days that have one. By default 0; from 0 to 100,000.
+// - `backup_retention_ms`: The group stays restorable to any point within this time before its
+//   newest backup. By default 0.
+// - `store_cache_bytes`: How much of that file a store keeps in its own memory. The system caches
+//   the rest. By default 16 MiB; from 1 MiB to 1 TiB.
+// - `witness`: Experimental: this member is a witness, which votes and keeps the log. Its state
+//   machine is never called, and it serves no proposals or reads. A group with a witness needs two
+//   full voters. A member that has joined its group must be emptied before it changes this option.
+//   By default 0.
+// - `join_voters`: With `join`, the node becomes a voter if the group has fewer than this many.
+//   Otherwise it stays a learner. By default 3; from 0 to 64.
 typedef const char *libraft_group_tuning;
 
 // The options of a group on one node. Set `group_id`, and `initial_members` to form a new group.
@@ -1102,6 +1206,19 @@ typedef struct libraft_group_options {
   // the group, or cannot be read: see `raftctl restore`.
   struct libraft_storage *backup_to;
   libraft_group_tuning tuning;
+  // Encrypts and authenticates the backups: see `raftctl backup-key`. Older keys may follow it,
+  // separated by spaces, and serve only for reading. Without the key, no backup can be restored.
+  const char *backup_key;
+  // At most one of each kind.
+  struct libraft_extension *const *extensions;
+  size_t extensions_count;
+  // The addresses of some members, separated by commas. They need the option "clients_max". If
+  // this node is no member when the group starts on it, it asks them to add it, even if it was
+  // removed. See also "join_voters".
+  const char *join;
+  // The client key for `join`, with the role admin, or the path of a file that has it. By
+  // default, one is derived from the cluster key.
+  const char *join_key;
 } libraft_group_options;
 
 // Opens the state machine. Called once at each start of the group, before any other callback. An
@@ -1129,7 +1246,7 @@ typedef struct libraft_entry {
 // deterministic: the time, random numbers and the like must come from the entry.
 //
 // A failure stops the group on this node, and sooner or later on all others, since they apply the
-// same entries. If a command may fail, return the error as its result.
+// same entries. So refuse a bad command instead, with libraft_results_refuse.
 typedef int32_t (*libraft_apply_callback)(void *user_data, struct libraft_request *request,
                                           const struct libraft_entry *const *entries,
                                           size_t entries_count, struct libraft_results *results);
@@ -1166,11 +1283,12 @@ typedef int32_t (*libraft_restore_snapshot_callback)(void *user_data,
 // libraft_request_set_snapshot.
 typedef void (*libraft_release_snapshot_callback)(void *user_data, void *snapshot);
 
-// Answers libraft_client_query: set the answer with libraft_results_set, at position 0. The state
-// includes every entry that was committed before that call.
+// Answers a query: set the answer with libraft_results_set, at position 0. The state includes
+// every entry that was committed before that call.
 //
-// It must change nothing, since it runs on one member only. No entries are applied until the
-// request is answered. A failure fails only this query, with LIBRAFT_ERR_QUERY_FAILED.
+// It must change nothing, since it runs on one member only. Without `concurrent_queries`, no
+// entries are applied until the request is answered. A failure fails only this query, with
+// LIBRAFT_ERR_QUERY_FAILED.
 typedef int32_t (*libraft_query_callback)(void *user_data, struct libraft_request *request,
                                           const void *data, size_t data_len,
                                           struct libraft_results *results);
@@ -1196,8 +1314,8 @@ typedef int32_t (*libraft_query_callback)(void *user_data, struct libraft_reques
 //
 // Callbacks may block indefinitely, unless the state machine is quick. Callbacks of one state
 // machine never run at the same time, and the next request comes only after the last one was
-// answered. The only exception is save_snapshot with a prepared snapshot, which runs concurrently
-// with the others. Callbacks of different groups may run at the same time, quick ones too.
+// answered. The exceptions are save_snapshot with a prepared snapshot, and `concurrent_queries`.
+// Callbacks of different groups may run at the same time, quick ones too.
 typedef struct libraft_state_machine {
   size_t struct_size;
   void *user_data;
@@ -1205,7 +1323,7 @@ typedef struct libraft_state_machine {
   // One of LIBRAFT_MACHINE_...
   int32_t kind;
   // 1 if `apply` takes only microseconds and never blocks. An event loop of the node then calls
-  // it directly, which saves two thread switches. Otherwise 0.
+  // it directly, which saves a thread switch. Otherwise 0.
   int32_t quick;
   // If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
   // and `release_snapshot`. Do not free the queue before the group is stopped. The thread that
@@ -1233,6 +1351,11 @@ typedef struct libraft_state_machine {
   int32_t reserved0;
   // May be NULL: queries then fail.
   libraft_query_callback query;
+  // 1 if entries need not wait for queries; only for concurrent and on-disk state machines. Up
+  // to eight queries then run at a time, beside every callback but `open`, `restore_snapshot`
+  // and `destroy`. A query must see every entry whose `apply` was answered, and none in part.
+  int32_t concurrent_queries;
+  int32_t reserved1;
 } libraft_state_machine;
 
 // The status of a node.
@@ -1358,6 +1481,9 @@ typedef struct libraft_credentials {
 //   the node serves none. Each client takes a file descriptor, and may connect to every node.
 //   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
 //   65,536.
+// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, with
+//   Zstandard. Every node reads both forms, so you may change this at any start, node by node.
+//   What is already stored stays as it is. Backups are compressed without it. By default 0.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
@@ -1394,6 +1520,9 @@ typedef struct libraft_node_options {
   struct libraft_extension *const *extensions;
   size_t extensions_count;
   libraft_node_tuning tuning;
+  // The name that nodes share if they may fail together. A catalog spreads the voters of each
+  // group over the zones. At most 64 bytes. By default, the host of the node's address.
+  const char *zone;
 } libraft_node_options;
 
 // The options of a queue.
@@ -1434,7 +1563,7 @@ typedef struct libraft_request_info {
   struct libraft_snapshot_writer *writer;
   // For LIBRAFT_REQUEST_RESTORE_SNAPSHOT, yields the state; otherwise NULL.
   struct libraft_snapshot_reader *reader;
-  // For LIBRAFT_REQUEST_QUERY, the bytes that the client has sent; otherwise NULL.
+  // For LIBRAFT_REQUEST_QUERY, the bytes that the caller has sent; otherwise NULL.
   const void *data;
   size_t data_len;
 } libraft_request_info;
@@ -1575,6 +1704,12 @@ LIBRAFT_NODISCARD
 int32_t libraft_call_get_number(struct libraft_call *call, uint64_t *number,
                                 struct libraft_error **error);
 
+// Waits for a call, and gets its result: see CALLS.
+LIBRAFT_NODISCARD
+int32_t libraft_call_get_query_answer(struct libraft_call *call,
+                                      const struct libraft_query_answer **query_answer,
+                                      struct libraft_error **error);
+
 // Whether a call has completed. If not, this blocks for up to `wait_ms`, which may be 0. The call
 // continues after that time.
 LIBRAFT_NODISCARD
@@ -1584,6 +1719,16 @@ int32_t libraft_call_poll(struct libraft_call *call, uint64_t wait_ms, int32_t *
 // Blocks until a call has completed, and returns its code. Its callback may still be running.
 LIBRAFT_NODISCARD
 int32_t libraft_call_wait(struct libraft_call *call, struct libraft_error **error);
+
+// Calls the groups of the node that runs in `directory` on this host, as a client without a key or
+// a port. It reaches no other node. While that one restarts, calls wait for it. A forked child
+// attaches for itself.
+//
+// Blocks until the node has started, for up to `timeout_ms`: 0 means two seconds. Fails with
+// LIBRAFT_ERR_UNREACHABLE, or with LIBRAFT_ERR_PERMISSION_DENIED for another user than the node's.
+LIBRAFT_NODISCARD
+int32_t libraft_client_attach(const char *directory, uint64_t timeout_ms,
+                              struct libraft_client **client, struct libraft_error **error);
 
 // Changes the membership of any group, also of a store or the catalog, as a member does. It
 // needs the role `admin`. So a new node can add itself.
@@ -1602,9 +1747,9 @@ int32_t libraft_client_close(struct libraft_client *client, const struct libraft
 
 // Connects to a cluster as a client, and learns its other nodes.
 //
-// Blocks until a node has answered, for about 10 seconds at most. Fails with
-// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED; with
-// LIBRAFT_ERR_BUSY if the nodes have "clients_max" clients.
+// Blocks until a node has answered, and fails with LIBRAFT_ERR_UNREACHABLE at the timeout. Also
+// fails with LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED; with LIBRAFT_ERR_BUSY
+// if the nodes have "clients_max" clients.
 LIBRAFT_NODISCARD
 int32_t libraft_client_connect(const struct libraft_connect_options *options,
                                struct libraft_client **client, struct libraft_error **error);
@@ -1613,27 +1758,41 @@ int32_t libraft_client_connect(const struct libraft_connect_options *options,
 // calls runs or will run. In a callback it only begins to close the client. See CLOSING.
 void libraft_client_free(struct libraft_client *client);
 
-// Proposes an entry to a group, and returns the result of `apply`. It needs the role `write`.
+// Proposes an entry to a group, and completes when one member has applied it. It needs the role
+// `write`. Optional result: libraft_call_get_completion.
 //
-// If the member fails after it has got the entry, the outcome is unknown, and the entry is not
-// sent again. To repeat it safely, give it an id that `apply` remembers. Fails as the proposal
-// of a member does, and with LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Optional
-// result: `result` of libraft_call_get_completion.
+// If the member fails after it has got the entry, the outcome is unknown: only an entry with a key
+// in `how` is sent again. Fails as libraft_group_propose does, and with LIBRAFT_ERR_UNSUPPORTED
+// for a store or the catalog.
 LIBRAFT_NODISCARD
 int32_t libraft_client_propose(struct libraft_client *client, uint64_t group_id, const void *data,
                                size_t data_len, const struct libraft_call_options *how,
                                struct libraft_call **call, struct libraft_error **error);
 
-// A linearizable read: returns what the query callback of the group's state machine answers on
-// one member. It needs the role `read`.
-//
-// Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE, and with
-// LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result: `result` of
+// Like libraft_client_query_with, without options. Result: `index` and `result` of
 // libraft_call_get_completion.
 LIBRAFT_NODISCARD
 int32_t libraft_client_query(struct libraft_client *client, uint64_t group_id, const void *data,
                              size_t data_len, const struct libraft_call_options *how,
                              struct libraft_call **call, struct libraft_error **error);
+
+// A linearizable read: returns what the query callback of the group's state machine answers on
+// one member. It needs the role `read`.
+//
+// Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE, and with
+// LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result: libraft_call_get_query_answer.
+LIBRAFT_NODISCARD
+int32_t libraft_client_query_with(struct libraft_client *client, uint64_t group_id,
+                                  const void *data, size_t data_len,
+                                  const struct libraft_query_options *options,
+                                  const struct libraft_call_options *how,
+                                  struct libraft_call **call, struct libraft_error **error);
+
+// Follows the answer to a query, on any member. It needs the role `read`.
+LIBRAFT_NODISCARD
+int32_t libraft_client_watch(struct libraft_client *client, uint64_t group_id, const void *data,
+                             size_t data_len, struct libraft_query_watch **query_watch,
+                             struct libraft_error **error);
 
 // The name of a code, such as "NOT_LEADER" for LIBRAFT_ERR_NOT_LEADER. For LIBRAFT_OK it is "OK",
 // and for an unknown number "UNKNOWN". The string is static.
@@ -1657,7 +1816,8 @@ int32_t libraft_error_leader(const struct libraft_error *error, uint64_t *node_i
 // `error` is NULL or invalid.
 const char *libraft_error_message(const struct libraft_error *error);
 
-// Whether the failed call had an effect: LIBRAFT_OUTCOME_REJECTED or LIBRAFT_OUTCOME_UNKNOWN.
+// Whether the failed call had an effect: one of LIBRAFT_OUTCOME_... It is APPLIED only for an
+// entry that has reached `apply`, such as a refused one.
 int32_t libraft_error_outcome(const struct libraft_error *error);
 
 // The kind of the problem that has made the call fail, one of LIBRAFT_PROBLEM_... 0 if the node
@@ -1744,11 +1904,11 @@ int32_t libraft_group_members(struct libraft_group *group,
                               struct libraft_error **error);
 
 // Proposes one entry, from any member. Completes when the entry is committed and this node's state
-// machine has applied it. A change of leader only delays that. Optional result:
-// libraft_call_get_completion.
+// machine has applied it. A change of leader only delays that. `how` may give it an idempotency
+// key, or an expected term. Optional result: libraft_call_get_completion.
 //
 // An entry that makes `apply` fail stops the group on every member, and again after each restart.
-// So check a command before you propose it, and let `apply` return errors as results.
+// So let `apply` refuse a bad command: the call then fails with LIBRAFT_ERR_ENTRY_REFUSED.
 //
 // Fails with LIBRAFT_ERR_EMPTY_PROPOSAL, LIBRAFT_ERR_TOO_LARGE or LIBRAFT_ERR_OUTCOME_LOST; with
 // LIBRAFT_ERR_BUSY or LIBRAFT_ERR_NO_SPACE: see libraft_group_wait_for_room.
@@ -1762,13 +1922,22 @@ int32_t libraft_group_propose(struct libraft_group *group, const void *data, siz
 // "onethree" with 0, 3 and 8 is "one" and "three".
 //
 // Each entry has a completion of its own, and may fail alone. The code of the whole call is that
-// of the first entry that has failed, and its outcome is unknown unless all were rejected.
+// of the first entry that has failed, and its outcome is unknown unless all have the same.
 // Optional result: libraft_call_get_completion.
 LIBRAFT_NODISCARD
 int32_t libraft_group_propose_batch(struct libraft_group *group, const void *data,
                                     const size_t *offsets, size_t count,
                                     const struct libraft_call_options *how,
                                     struct libraft_call **call, struct libraft_error **error);
+
+// A linearizable read: returns what the query callback of the state machine answers on this
+// node. Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE. Result:
+// libraft_call_get_query_answer.
+LIBRAFT_NODISCARD
+int32_t libraft_group_query(struct libraft_group *group, const void *data, size_t data_len,
+                            const struct libraft_query_options *options,
+                            const struct libraft_call_options *how, struct libraft_call **call,
+                            struct libraft_error **error);
 
 // Makes a read of the program's own state linearizable, on any member. Completes once this replica
 // has applied every entry that was committed before the call: read the state after that.
@@ -1780,7 +1949,7 @@ int32_t libraft_group_read_index(struct libraft_group *group,
 
 // Sets the callback for a group's events, until the group stops. NULL removes it. The previous one
 // may get one more event before its `destroy`. To track the leader, call this first and then read
-// the status.
+// the status. If this member leads already, the callback gets LIBRAFT_EVENT_LEADER_START soon.
 LIBRAFT_NODISCARD
 int32_t libraft_group_set_event_callback(struct libraft_group *group,
                                          libraft_event_callback callback, void *user_data,
@@ -1833,6 +2002,11 @@ int32_t libraft_group_wait_ready(struct libraft_group *group,
                                  const struct libraft_call_options *how, struct libraft_call **call,
                                  struct libraft_error **error);
 
+// Follows the answer to a query, on this node.
+LIBRAFT_NODISCARD
+int32_t libraft_group_watch(struct libraft_group *group, const void *data, size_t data_len,
+                            struct libraft_query_watch **query_watch, struct libraft_error **error);
+
 // Lists all backups in an archive. By default the call has no timeout. Result:
 // libraft_call_get_backup_list.
 LIBRAFT_NODISCARD
@@ -1840,8 +2014,8 @@ int32_t libraft_list_backups(const struct libraft_storage *archive,
                              const struct libraft_call_options *how, struct libraft_call **call,
                              struct libraft_error **error);
 
-// Adds the name of an object that the storage has. `name` must begin with the prefix that `list`
-// was given. If this function fails, `list` fails too.
+// Adds the name of an object that the storage has. If `list` was given a prefix, `name` must begin
+// with it. If this function fails, `list` fails too.
 LIBRAFT_NODISCARD
 int32_t libraft_names_add(struct libraft_names *names, const char *name,
                           struct libraft_error **error);
@@ -1948,6 +2122,29 @@ int32_t libraft_node_set_credentials(struct libraft_node *node,
 LIBRAFT_NODISCARD
 int32_t libraft_node_undrain(struct libraft_node *node, struct libraft_error **error);
 
+// Ends the iteration, also where it is waiting.
+LIBRAFT_NODISCARD
+int32_t libraft_query_watch_close(struct libraft_query_watch *query_watch,
+                                  struct libraft_error **error);
+
+// Closes the watch of a query, and frees its handle.
+void libraft_query_watch_free(struct libraft_query_watch *watch);
+
+// Completes when libraft_query_watch_take is worth calling again.
+LIBRAFT_NODISCARD
+int32_t libraft_query_watch_ready(struct libraft_query_watch *query_watch,
+                                  const struct libraft_call_options *how,
+                                  struct libraft_call **call, struct libraft_error **error);
+
+// Takes the next answer; NULL if none has arrived. Free `*answer` with libraft_free.
+//
+// The watch waits through failovers, restarts and restores. After any other error it has ended,
+// and fails with LIBRAFT_ERR_CLOSED from then on.
+LIBRAFT_NODISCARD
+int32_t libraft_query_watch_take(struct libraft_query_watch *watch,
+                                 const struct libraft_query_answer **answer,
+                                 struct libraft_error **error);
+
 // Gets the queue's file descriptor, which is readable while the queue holds events. Use it with
 // poll, epoll, libuv, libevent and the like. When it is readable, call libraft_queue_poll. Never
 // read from it, and never close it. On Windows it is a SOCKET, for select, WSAPoll or
@@ -2006,7 +2203,7 @@ int32_t libraft_request_set_message(struct libraft_request *request, const char 
                                     struct libraft_error **error);
 
 // Reports how far an on-disk state machine has applied the log. Call this before you answer a
-// LIBRAFT_REQUEST_OPEN request. `applied_index` is the index of the last entry whose effect is in
+// LIBRAFT_REQUEST_OPEN request. `applied_index` is the index of the last entry that was applied to
 // the state machine's durable state; 0 for a new state machine.
 LIBRAFT_NODISCARD
 int32_t libraft_request_set_opened(struct libraft_request *request, uint64_t applied_index,
@@ -2018,6 +2215,16 @@ int32_t libraft_request_set_opened(struct libraft_request *request, uint64_t app
 LIBRAFT_NODISCARD
 int32_t libraft_request_set_snapshot(struct libraft_request *request, void *snapshot,
                                      struct libraft_error **error);
+
+// Refuses an entry, in place of setting its result. Its caller gets LIBRAFT_ERR_ENTRY_REFUSED with
+// a copy of `message`, and the group continues. Like any result, a refusal must be the same on all
+// members. It undoes nothing, so check a command before you change the state.
+//
+// The message is cut after 4096 bytes, and bytes that are not UTF-8 are replaced. A query that is
+// refused fails with LIBRAFT_ERR_QUERY_FAILED.
+LIBRAFT_NODISCARD
+int32_t libraft_results_refuse(struct libraft_results *results, size_t position,
+                               const char *message, struct libraft_error **error);
 
 // Sets the result of an entry. `position` is the entry's position in the array of entries that
 // `apply` was given. The caller that proposed the entry gets the result with its completion. An
@@ -2053,7 +2260,8 @@ int32_t libraft_snapshot_reader_read(struct libraft_snapshot_reader *reader, voi
 
 // Creates the folder `path` with everything that libraft_snapshot_writer_write_folder wrote at
 // this position in the state. It must be empty, or not exist yet. Everything in it is durable on
-// return. After an error, delete what is in it before you try again.
+// return. After an error, delete what is in it before you try again. The files of an on-disk state
+// are hard-linked where possible, and copied otherwise. Either way they are the program's.
 LIBRAFT_NODISCARD
 int32_t libraft_snapshot_reader_read_folder(struct libraft_snapshot_reader *reader,
                                             const char *path, struct libraft_error **error);
@@ -2087,7 +2295,9 @@ int32_t libraft_storage_open(const struct libraft_storage_callbacks *callbacks,
                              struct libraft_storage **storage, struct libraft_error **error);
 
 // Opens a storage that keeps each object in a file below the directory `path`, which is created
-// when it is first used. It leaves 32 MiB of the disk free. Blocks.
+// when it is first used. It leaves 32 MiB of the disk free. A `path` of the form
+// `s3://bucket/prefix` opens that bucket instead, with the environment variables of AWS. Any other
+// scheme is refused. Blocks.
 LIBRAFT_NODISCARD
 int32_t libraft_storage_open_directory(const char *path, struct libraft_storage **storage,
                                        struct libraft_error **error);

@@ -187,7 +187,7 @@ typedef struct libraft_lease_info {
 // The result of reading a range.
 typedef struct libraft_store_page {
   size_t struct_size;
-  // In ascending order of their keys, compared as bytes.
+  // In the order of their keys, compared as bytes: ascending, unless the read was in reverse.
   const struct libraft_store_item *const *items;
   size_t items_count;
   // The number of items. If the read has asked for a count, the keys beyond the limit are
@@ -206,7 +206,7 @@ typedef struct libraft_store_page {
 typedef struct libraft_store_limits {
   size_t struct_size;
   // Puts and new leases are refused if the keys, their history and the leases would take more
-  // memory than this. 1 GiB by default.
+  // than this, in memory or on disk. 1 GiB by default.
   uint64_t quota_bytes;
   // History is compacted when it is older than this, or earlier if it takes more than half of
   // the quota that the keys leave free. 0 means never by age. Five minutes by default.
@@ -219,6 +219,9 @@ typedef struct libraft_store_limits {
   // The longest TTL of a lock. After a restore or a recovery, no lock is granted for this long.
   // 60 seconds by default.
   uint64_t lock_ttl_ms_max;
+  // How many comparisons a transaction may have, and how many operations in each branch. 128 by
+  // default, and at most 65,536.
+  uint64_t operations_max;
 } libraft_store_limits;
 
 // The status of a store, as one member has applied it.
@@ -296,6 +299,8 @@ typedef struct libraft_store_attach_options {
   size_t struct_size;
   // The data directory of the store's node.
   const char *directory;
+  // How long to wait for a process to run the store. 0 means two seconds.
+  uint64_t timeout_ms;
 } libraft_store_attach_options;
 
 // A set of adjacent keys. Keys are compared as bytes.
@@ -352,6 +357,9 @@ typedef struct libraft_store_put_options {
   // The key is deleted when this lease ends. Without it, the key loses any lease that it had. 0
   // means none.
   uint64_t lease;
+  // The key is deleted after this long, from 0.1 seconds to a year, unless it is put again. It
+  // gets a lease of its own, so this excludes `lease`. 0 means none.
+  uint64_t ttl_ms;
 } libraft_store_put_options;
 
 // The options of a read.
@@ -368,7 +376,8 @@ typedef struct libraft_store_range_options {
   int32_t local;
   // Also counts the keys beyond the limit, which takes time in proportion to their number.
   int32_t count;
-  int32_t reserved0;
+  // Returns the items in descending order, so that a limit keeps the last keys of the range.
+  int32_t reverse;
 } libraft_store_range_options;
 
 // One step of a transaction.
@@ -390,9 +399,11 @@ typedef struct libraft_store_operation {
   uint64_t lease;
   // For an increment, as in libraft_store_increment.
   int64_t amount;
+  // For a put, as in libraft_store_put_options.
+  uint64_t ttl_ms;
 } libraft_store_operation;
 
-// An atomic "if, then, else". Each list has at most 128 items.
+// An atomic "if, then, else". Each list has at most `operations_max` items, by default 128.
 typedef struct libraft_store_transaction {
   size_t struct_size;
   // The transaction succeeds if all of these hold.
@@ -579,9 +590,9 @@ int32_t libraft_store_compare_and_set(struct libraft_store *store, const void *k
 // learns the other members, and goes to another one when its own dies, hangs or has no leader.
 // Watches, leases and locks continue there.
 //
-// Blocks until a member has answered. Fails with LIBRAFT_ERR_UNREACHABLE,
-// LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED, LIBRAFT_ERR_HANDSHAKE_REFUSED or
-// LIBRAFT_ERR_BUSY.
+// Blocks until a member has answered, and fails with LIBRAFT_ERR_UNREACHABLE or
+// LIBRAFT_ERR_TIMEOUT at the timeout. Also fails with LIBRAFT_ERR_GROUP_NOT_FOUND,
+// LIBRAFT_ERR_PERMISSION_DENIED, LIBRAFT_ERR_HANDSHAKE_REFUSED or LIBRAFT_ERR_BUSY.
 LIBRAFT_NODISCARD
 int32_t libraft_store_connect(const libraft_connect_options *options, uint64_t group_id,
                               struct libraft_store **store, libraft_error **error);
