@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::errors::{closed, history_ended};
 use super::history::SeenHistory;
 use crate::os::lock::Mutex;
-use crate::store::command::{decode, encode, unexpected_answer};
+use crate::store::command::{decode, encode, unexpected_answer, Command};
 use crate::store::member::StoreMember;
 use crate::store::request::{StoreAnswer, StoreRequest};
 use crate::store::waiting::Deadline;
@@ -157,10 +157,20 @@ impl Backend {
                     |left: Duration| encode(&(request, left.saturating_sub(request.wait())));
                 let call =
                     router.call((*group_id, name), history, request.kind(), timeout, encoded);
-                decode_answer(Box::pin(call).await)
+                decode_answer(Box::pin(call).await).map_err(|error| with_version(request, error))
             }
         }
     }
+}
+
+/// A member of 1.0.0-rc.1 takes a newer command for an invalid one, and cannot say more.
+fn with_version(request: &StoreRequest, mut error: Error) -> Error {
+    if let (StoreRequest::Write { command, .. }, Code::InvalidArgument) = (request, error.code) {
+        if let Ok(Err(newer)) = Command::decode(command).map(|command| command.in_version(0)) {
+            error.message += &format!(". During an upgrade, this means that {}", newer.message);
+        }
+    }
+    error
 }
 
 /// Sends a request to the process that runs the node.
