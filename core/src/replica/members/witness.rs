@@ -15,7 +15,6 @@ use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_WITNESSES};
 use crate::types::message::PeerMessage;
-use crate::types::report::WitnessReport;
 
 /// The last entry that all full members have, and that a witness may therefore drop. A member that
 /// is added later has more than this before it gets a vote: see [`check_full_voters`].
@@ -52,11 +51,6 @@ fn earliest_start(reports: &Reports<'_>) -> Index {
 
 fn has_vote(member: &MemberRecord) -> bool {
     member.outgoing || member.role() == ConfiguredRole::Voter
-}
-
-/// What a member has last reported about its log, if it is a witness.
-fn report_of(reports: &Reports<'_>, member: RaftId) -> Option<WitnessReport> {
-    reports.last_report_of(member).witness
 }
 
 /// Whether a member is a witness, even if the membership does not say so yet.
@@ -144,7 +138,8 @@ pub fn check_full_voters(reports: &Reports<'_>, next: &Membership) -> Result<()>
         return Err(Error::rejected(Code::Busy, message));
     }
     let witnesses = next.members.iter().filter(|it| it.is_witness && has_vote(it));
-    let start = |it: &MemberRecord| report_of(reports, it.raft_id()).unwrap_or_default();
+    let start =
+        |it: &MemberRecord| reports.last_report_of(it.raft_id()).witness.unwrap_or_default();
     let Some(start) = witnesses.map(|it| start(it).compacted_index).max() else { return Ok(()) };
     let needed = start.max(reports.members.changed_at());
     let lags = |it: &&MemberRecord| !it.is_witness && held_index(reports, it.raft_id()) < needed;
