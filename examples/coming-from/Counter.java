@@ -31,7 +31,7 @@ public class Counter implements StateMachine {
             group.waitReady().join();
             Completion done = group.propose("+1".getBytes()).join();
             group.takeSnapshot().join();
-            System.out.println("the counter is " + new String(done.result()));
+            System.out.println("the counter is " + done.resultText());
         }
     }
 }

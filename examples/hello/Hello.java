@@ -27,7 +27,7 @@ public class Hello implements StateMachine {
             Group group = node.startGroup(options, new Hello());
             group.waitReady().join();
             Completion done = group.propose("+1".getBytes()).join();
-            System.out.println("the counter is " + new String(done.result()));
+            System.out.println("the counter is " + done.resultText());
         }
     }
 }

@@ -15,7 +15,7 @@ class HelloTest {
             cluster.empty(leader);
             cluster.start(leader);
             Completion done = cluster.get(leader).propose("+1".getBytes()).join();
-            assertEquals("2", new String(done.result()));
+            assertEquals("2", done.resultText());
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.libraft;
 
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
 /**
@@ -13,6 +14,15 @@ public record Completion(long index, long term, byte[] result) {
 
     static Completion read(ValueReader in) {
         return new Completion(in.readLong(), in.readLong(), in.readBytes());
+    }
+
+    /**
+     * The result as text.
+     *
+     * @return decoded as UTF-8
+     */
+    public String resultText() {
+        return new String(result, StandardCharsets.UTF_8);
     }
 
     @Override
