@@ -24,6 +24,8 @@ pub struct View {
     /// The incoming and the outgoing half. Both are empty until a new member has
     /// its first snapshot.
     pub voters: [Vec<(RaftId, Place)>; 2],
+    /// The replica has applied something. Until then, a crash may take its first snapshot.
+    pub has_applied: bool,
     /// The survivors that the source of a recovery waits for, until it has led.
     pub awaited: Vec<Place>,
     /// The replica has met another formation and stopped permanently.
@@ -40,6 +42,7 @@ impl View {
             raft_id,
             commit: 0,
             voters,
+            has_applied: false,
             awaited,
             has_stopped: false,
             lacks_state: false,
@@ -106,6 +109,7 @@ impl World {
         view.formation = formation;
         view.raft_id = raft_id;
         view.commit = if status.first_index > 0 { commit_index } else { view.commit };
+        view.has_applied |= status.applied_index > 0;
         if status.role == Role::Leader {
             view.awaited.clear();
         }

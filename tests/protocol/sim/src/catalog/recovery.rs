@@ -12,7 +12,7 @@ impl World {
     pub fn catalog_survives(&self, lost: &[usize]) -> bool {
         self.holders(CATALOG).any(|(node, view)| {
             let is_usable = !node.is_written_off && !node.damaged && !node.is_rolled_back;
-            is_usable && view.has_voters() && !lost.contains(&node.index)
+            is_usable && view.has_applied && !lost.contains(&node.index)
         })
     }
 

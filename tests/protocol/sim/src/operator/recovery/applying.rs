@@ -164,6 +164,7 @@ impl World {
         let raft_id = HeldGroup::of(&held.group)?.raft_id;
         let mut view = View::new(formation, raft_id);
         view.commit = held.group.last_index;
+        view.has_applied = true;
         view.voters[0] = vec![(raft_id, place)];
         view.awaited = succession.awaited.iter().map(|it| place_of(&it.identity())).collect();
         self.nodes[node].views.insert(group_id, view);
