@@ -9,7 +9,6 @@ import io.libraft.NodeOptions;
 import io.libraft.Pending;
 import io.libraft.ProposeOptions;
 
-import java.lang.ref.WeakReference;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -314,18 +313,6 @@ final class Host {
                                 return "";
                             });
             case "async" -> answer(words, node.closeAsync(), nothing -> "");
-            case "forget" -> {
-                WeakReference<Node> forgotten =
-                        new WeakReference<>(nodes.remove(words.number("node")));
-                groups.keySet().removeIf(place -> place.startsWith(words.text("node") + "/"));
-                blocking.execute(
-                        () -> {
-                            while (forgotten.get() != null) {
-                                System.gc();
-                            }
-                        });
-                answer(words, "");
-            }
             default -> throw new IllegalArgumentException("there is no such way to close");
         }
     }

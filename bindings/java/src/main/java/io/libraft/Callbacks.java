@@ -11,7 +11,7 @@ import java.util.concurrent.ExecutionException;
 
 /**
  * The storages of a node, and what its callbacks have thrown. The native half refers to this, so it
- * must not refer to the {@link Context}: a forgotten node would never be collected.
+ * must not refer to the {@link Context}: a closed node would never be collected.
  */
 final class Callbacks {
     private static final int TRACE_CHARS_MAX = 16_384;

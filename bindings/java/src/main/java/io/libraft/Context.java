@@ -1,6 +1,7 @@
 package io.libraft;
 
-import java.lang.ref.Cleaner;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 
@@ -9,7 +10,11 @@ final class Context {
     /** For calls that need no node. */
     static final Context NONE = new Context(null, 0);
 
-    private static final Cleaner CLEANER = Cleaner.create();
+    /**
+     * Keeps what is open from the garbage collector, which would close it. A node serves its peers
+     * and clients even if the program never uses it again.
+     */
+    private static final Set<Context> OPEN = ConcurrentHashMap.newKeySet();
 
     final Callbacks callbacks = new Callbacks();
 
@@ -26,11 +31,8 @@ final class Context {
     /** Sends the log records of the node to this class loader. */
     final long logOrigin;
 
-    /** Runs once: when the node is closed, or when the program has forgotten it. */
-    private volatile Cleaner.Cleanable ending;
-
-    /** The key of the node, store or client whose close ends this context. */
-    private volatile long opened;
+    /** The node, store or client whose close ends this context. */
+    private volatile NativeKey opened;
 
     Context(Executor supplied, long logOrigin) {
         this.supplied = supplied;
@@ -51,7 +53,7 @@ final class Context {
             Function<Handle, T> wrap,
             Object... arguments) {
         Context context = new Context(executor, OpenNodes.enter());
-        context.ending = CLEANER.register(context, Context::end);
+        OPEN.add(context);
         Handle handle = new Handle(opener.owner(), context, opener.timeout());
         Function<ValueReader, T> read = in -> wrap.apply(context.adopt(in.readHandle()));
         Pending<T> opening = handle.submitPrivately(name, read, arguments);
@@ -61,7 +63,7 @@ final class Context {
             // A callback cannot wait, so the call may continue, or may just have succeeded.
             opening.cancel(false);
             opening.thenAccept(NativeObject::discard);
-            context.ending.clean();
+            context.end();
             throw error;
         }
     }
@@ -81,19 +83,20 @@ final class Context {
     }
 
     private Handle adopt(Handle object) {
-        opened = object.key();
+        opened = object.owner();
         return object;
     }
 
     private void onClosed(Handle object) {
-        if (object.key() == opened) {
-            ending.clean();
+        if (object.owner() == opened) {
+            end();
         }
     }
 
-    /** A forgotten node begins to close when its last object is freed. */
-    private static void end() {
-        NativeKey.freeCollected();
-        OpenNodes.leave();
+    private void end() {
+        if (OPEN.remove(this)) {
+            NativeKey.freeCollected();
+            OpenNodes.leave();
+        }
     }
 }

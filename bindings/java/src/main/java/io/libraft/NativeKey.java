@@ -12,7 +12,7 @@ import java.util.concurrent.atomic.AtomicLong;
  *
  * <p>A {@code Cleaner} for each would keep the class loader in memory if a static field referred to
  * one: the cleaner's thread refers to its actions. So each new key frees those that were collected,
- * and only an open {@link Context} has a cleaner.
+ * and so does the end of a {@link Context}.
  */
 final class NativeKey {
     private static final ReferenceQueue<NativeKey> COLLECTED = new ReferenceQueue<>();

@@ -7,9 +7,8 @@ import java.util.concurrent.Executor;
  * An open node: this process as a member of a cluster, with an identity, an address and a data
  * directory. Every method may be called from any thread.
  *
- * <p>Close the node when you no longer need it. If the program refers to none of its objects, and
- * no call is pending, it begins to close when it is garbage-collected. When the JVM shuts down, it
- * closes all open nodes, and waits for at most three seconds.
+ * <p>A node stays open until you close it, even if the program no longer refers to it. When the JVM
+ * shuts down, it closes all open nodes, and waits for at most three seconds.
  */
 public final class Node extends NodeCalls implements AutoCloseable {
     Node(Handle handle) {

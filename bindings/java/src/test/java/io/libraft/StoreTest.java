@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.lang.ref.WeakReference;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -70,6 +71,17 @@ class StoreTest extends OneStore {
         var key = new WeakReference<>(Store.attach(directory).lock("l").await().handle.owner());
         System.gc();
         assertFalse(key.refersTo(null));
+    }
+
+    @Test
+    void aNodeServesAlthoughTheProgramNoLongerRefersToIt() throws Exception {
+        Path folder = OneNode.folder();
+        Node.open(OneNode.options(folder)).startStore(OneNode.groupOptions());
+        System.gc();
+        NativeKey.freeCollected();
+        try (Store attached = Store.attach(folder)) {
+            attached.put("a", "b").await();
+        }
     }
 
     @Test
