@@ -24,6 +24,9 @@ def test_the_count_survives_the_loss_of_the_leaders_disk(libraft_cluster):
 def test_a_snapshot_has_the_whole_state(libraft_cluster):
     cluster = libraft_cluster(start)
     cluster[1].propose(b"+1").result()
-    cluster[1].take_snapshot().result()
-    cluster.restart(1)
-    assert cluster[1].propose(b"+1").result().value == b"2"
+    cluster.wait_ready()
+    for node_id in (1, 2):
+        cluster[node_id].take_snapshot().result()
+    cluster.empty(3)
+    cluster.start(3)
+    assert cluster[3].propose(b"+1").result().value == b"2"

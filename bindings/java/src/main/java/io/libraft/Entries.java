@@ -3,6 +3,7 @@ package io.libraft;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.AbstractList;
+import java.util.Arrays;
 import java.util.Objects;
 import java.util.RandomAccess;
 
@@ -28,6 +29,27 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
         view = ByteBuffer.wrap(flat).asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
         count = view.getInt(0);
         payloadStart = TABLE_START + count * LINE_BYTES;
+    }
+
+    /**
+     * Makes entries for a test that calls {@link StateMachine#apply} directly. Their term is 1, and
+     * their machine version is 0.
+     *
+     * @param firstIndex the index of the first entry; the others follow without gaps
+     * @param payloads one for each entry; they are copied
+     * @return the entries
+     */
+    public static Entries of(long firstIndex, byte[]... payloads) {
+        int bytes = Arrays.stream(payloads).mapToInt(payload -> LINE_BYTES + payload.length).sum();
+        ByteBuffer flat = ByteBuffer.allocate(TABLE_START + bytes).order(ByteOrder.LITTLE_ENDIAN);
+        flat.putInt(payloads.length);
+        int end = 0;
+        for (int i = 0; i < payloads.length; i++) {
+            end += payloads[i].length;
+            flat.putLong(firstIndex + i).putLong(1).putInt(end).putLong(0);
+        }
+        Arrays.stream(payloads).forEach(flat::put);
+        return new Entries(flat.array());
     }
 
     @Override

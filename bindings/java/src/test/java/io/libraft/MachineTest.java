@@ -33,6 +33,13 @@ class MachineTest {
     }
 
     @Test
+    void aTestCanMakeEntries() {
+        Entry second = Entries.of(7, OneNode.bytes("a"), OneNode.bytes("bc")).get(1);
+        assertEquals(List.of(8L, 1L), List.of(second.index(), second.term()));
+        assertEquals("bc", OneNode.text(second.bytes()));
+    }
+
+    @Test
     void entriesMayBeKept() throws Exception {
         List<Entry> kept = new ArrayList<>();
         OneNode one =

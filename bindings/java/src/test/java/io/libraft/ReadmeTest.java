@@ -28,6 +28,7 @@ class ReadmeTest {
                 """
                 class HelloTest {
                     public static void main(String[] arguments) {
+                        new HelloTest().eachEntryAddsOne();
                         new HelloTest().theCountSurvivesTheLossOfTheLeadersDisk();
                     }""";
         int body = hello.indexOf("public class Hello");
