@@ -47,6 +47,11 @@ pub(super) struct ScheduledJob {
     pub(super) begun_ms: i64,
 }
 
+/// A replica that forms, or is being restored, has nothing to compare with the archive yet.
+fn is_failure(error: &Error) -> bool {
+    error.code != Code::Forming
+}
+
 impl ScheduledJob {
     pub(super) fn run(&self, work: JobWork) {
         match work {
@@ -76,7 +81,8 @@ impl ScheduledJob {
 
     fn attempt<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let result = catch_panic("the backup schedule", work);
-        if let (Err(error), Ok(())) = (&result, self.group.check_in_service()) {
+        let failure = result.as_ref().err().filter(|error| is_failure(error));
+        if let (Some(error), Ok(())) = (failure, self.group.check_in_service()) {
             let group = self.group.options.group_id;
             tracing::warn!(group, %error, "a job of the backup schedule has failed");
         }
@@ -91,8 +97,7 @@ impl ScheduledJob {
         record: impl FnOnce(&mut ScheduledGroup),
     ) {
         let now_ms = self.schedule.now_ms();
-        // A replica that is being restored has nothing to compare with the archive.
-        let failure = failure.filter(|error| error.code != Code::Forming).cloned();
+        let failure = failure.filter(|error| is_failure(error)).cloned();
         self.schedule.update(self.group.key, |scheduled| {
             record(scheduled);
             scheduled.timetable.on_ended(kind, failure, was_due.then_some(self.begun_ms), now_ms);
