@@ -120,6 +120,10 @@ fn followers_apply_the_last_write_without_a_heartbeat() {
     members[0].node.close().wait().unwrap();
     // From now on, the heartbeats of node 1 are further apart than a test waits.
     members[0] = start(open(1, 10_000), group, Behaviour::default());
+    // Only a heartbeat or an election would repeat a message that finds no connection.
+    eventually("all nodes are connected", || {
+        members.iter().all(|it| it.node.status().unwrap().connected_peers == 2).then_some(())
+    });
     eventually("node 1 takes over", || transfer(&members[1].group, 1).ok());
     let leader = &members[0];
     for text in ["first", "second", "last"] {
