@@ -8,6 +8,7 @@ import contextlib
 import shutil
 import sys
 import tarfile
+import time
 from pathlib import Path
 
 import libraft
@@ -17,6 +18,7 @@ FROZEN = Path(__file__).resolve().parent
 WORK = FROZEN.parents[1] / "target/frozen"
 ALONE = {1: "127.0.0.1:0"}
 LIST, STORE, BANK, CATALOG, TENANT = 1, 2, 3, 4, 70
+WITNESS = 3
 YEAR_S = 365 * 86_400
 BACKUP_KEY = (
     "libraft-backup-1-f48c77b749c1f899394cab2b80330b08e8eeb64226ce0d784973c1d687a55663c1465df3"
@@ -118,6 +120,42 @@ class SecondLevel:
         assert self.counter.add(0) == 7
 
 
+def open_site(folder, node_id):
+    directory = folder / f"sites/{node_id}/raft"
+    return libraft.Node.open(
+        cluster="frozen", node_id=node_id, directory=directory, segment_bytes=1 << 20
+    )
+
+
+def start_site(node, **options):
+    return node.start_group(LIST, List(), witness=node.status().node_id == WITNESS, **options)
+
+
+def write_sites(folder):
+    """Two servers and a witness. Only the first server and the witness have the last entry."""
+    with contextlib.ExitStack() as stack:
+        nodes = {it: stack.enter_context(open_site(folder, it)) for it in (1, 2, WITNESS)}
+        members = {node_id: node.status().address for node_id, node in nodes.items()}
+        first, second, _ = (start_site(node, initial_members=members) for node in nodes.values())
+        second.propose(b"both", timeout=60).result()
+        nodes[2].close()
+        index = first.propose(b"one", timeout=60).result().index
+    (folder / "sites/index").write_text(str(index))
+
+
+def check_sites(folder):
+    """Each node opens alone, since the others no longer have their addresses."""
+    index = int((folder / "sites/index").read_text())
+    for node_id in (1, WITNESS):
+        with open_site(folder, node_id) as node:
+            group = start_site(node)
+            deadline = time.monotonic() + 60
+            while group.status().last_index < index:
+                assert time.monotonic() < deadline, group.status()
+                time.sleep(0.01)
+            assert group.members()[-1].role == libraft.MemberRole.WITNESS
+
+
 def write(version):
     folder = fresh(WORK / "written")
     key = libraft.generate_cluster_key()
@@ -150,6 +188,7 @@ def write(version):
     second = SecondLevel(folder / "second")
     with second.node:
         second.write(libraft.DirectoryStorage(folder / "second-archive"))
+    write_sites(folder)
 
     def anonymous(member):
         member.uid = member.gid = 0
@@ -157,10 +196,10 @@ def write(version):
         return member
 
     # The reserve has no content, and a node creates it again.
-    for reserve in folder.glob("*/raft/log/reserve"):
+    for reserve in folder.glob("**/raft/log/reserve"):
         reserve.unlink()
     with tarfile.open(FROZEN / version / "data.tar.gz", "w:gz") as packed:
-        for name in ("node", "archive", "keys", "second", "second-archive"):
+        for name in ("node", "archive", "keys", "second", "second-archive", "sites"):
             packed.add(folder / name, name, filter=anonymous)
 
 
@@ -226,6 +265,7 @@ def check():
         check_backups(folder)
         if path.parent.name != "1.0.0-rc.1":
             check_second_level(folder)
+            check_sites(folder)
     print(f"{2 * len(releases)} passed")
 
 
