@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{mpsc, Arc, Mutex};
+use std::time::Duration;
 
 use crate::backups::{back_up, hooked, is_block, open_archive, verified};
 use crate::support::{
@@ -185,8 +186,13 @@ fn no_backup_is_removed_for_ones_that_rot_and_an_intact_chain_replaces_them() {
     let spared = good.clone();
     let archive = hooked(&files, move |method, name| {
         let is_new = !spared.lock().unwrap().iter().any(|good| good == name);
-        if method == "get" && is_block(name) && is_new && is_set.load(SeqCst) {
-            inner.put(name, b"rotten")?;
+        if is_block(name) && is_new && is_set.load(SeqCst) {
+            match method {
+                "get" => inner.put(name, b"rotten")?,
+                // Like a real full backup, this one lasts until the next look is due.
+                "put" => std::thread::sleep(Duration::from_millis(10 * OFTEN_MS)),
+                _ => {}
+            }
         }
         Ok(())
     });

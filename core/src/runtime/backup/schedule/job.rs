@@ -38,6 +38,14 @@ pub(super) enum JobWork {
     Look { current: Option<(BackupChain, Index, u64)>, verifications: Verifications },
 }
 
+/// How a look has ended, if it has not failed.
+enum Looked {
+    Sound,
+    /// The leader's chain is not the newest, so nothing was verified. That does not end a series of
+    /// failures, or an archive that damages each new chain would never be reported.
+    Outdated,
+}
+
 pub(super) struct ScheduledJob {
     pub(super) schedule: Arc<BackupSchedule>,
     pub(super) group: Arc<GroupHandle>,
@@ -72,9 +80,11 @@ impl ScheduledJob {
                 let result = self.attempt(|| self.look(current, &mut verifications));
                 let damaged =
                     current.map(|it| it.0).filter(|it| verifications.cache.has_damage(*it));
-                self.end(JobKind::Look, result.as_ref().err(), true, |scheduled| {
-                    scheduled.on_looked(verifications, damaged);
-                });
+                let record = |it: &mut ScheduledGroup| it.on_looked(verifications, damaged);
+                match result {
+                    Ok(Looked::Outdated) => self.schedule.update(self.group.key, record),
+                    result => self.end(JobKind::Look, result.as_ref().err(), true, record),
+                }
             }
         }
     }
@@ -125,7 +135,7 @@ impl ScheduledJob {
         &self,
         current: Option<(BackupChain, Index, u64)>,
         verifications: &mut Verifications,
-    ) -> Result<()> {
+    ) -> Result<Looked> {
         let keys = self.group.backup_keys();
         let archive = Archive::new(&*self.archive).with_keys(&keys);
         let log = self.applied_log()?;
@@ -160,7 +170,7 @@ impl ScheduledJob {
                 retention,
                 verifications,
             ),
-            None => Ok(()),
+            None => Ok(Looked::Sound),
         }
     }
 
@@ -172,7 +182,7 @@ impl ScheduledJob {
         (chain, index, state_bytes): (BackupChain, Index, u64),
         retention: Retention,
         Verifications { cache, last }: &mut Verifications,
-    ) -> Result<()> {
+    ) -> Result<Looked> {
         let options = &self.group.options;
         let is_newest = listing.newest_state().is_some_and(|state| state.chain == chain);
         let newest = listing.paths().rfind(|path| path.chain == chain && path.index <= index);
@@ -182,7 +192,7 @@ impl ScheduledJob {
                 tracing::warn!(group, "`backup_to` has lost the group's backups: is it mounted?");
             }
             self.schedule.update(self.group.key, |it| it.events.push(ChainEvent::Outdated));
-            return Ok(());
+            return Ok(Looked::Outdated);
         };
         let proceed = || self.group.check_in_service();
         let pause_ms = (IDLE_INTERVALS * options.backup_interval_ms as i64)
@@ -192,7 +202,8 @@ impl ScheduledJob {
             cache.verify(archive, &listing, newest, &proceed)?;
             *last = Some((chain, self.begun_ms));
         }
-        retention.apply(archive, listing, newest, cache, &proceed)
+        retention.apply(archive, listing, newest, cache, &proceed)?;
+        Ok(Looked::Sound)
     }
 
     /// Describes a backup with entries that a recovery has lost.
