@@ -1,6 +1,6 @@
 //! The service `KV`. Every write is one transaction of the store.
 
-use libraft::store::{Compare, Operation, OperationResult, Relation, Target, Txn, OPERATIONS_MAX};
+use libraft::store::{Compare, Operation, OperationResult, Relation, Target, Txn};
 use tonic::{Request, Response, Status};
 
 use crate::errors::{duplicate_key, to_status, unsupported, EMPTY_KEY, TOO_MANY_OPERATIONS};
@@ -10,6 +10,8 @@ use crate::server::{Replies, Reply, Server};
 
 /// A response of `RangeStream` ends when it has this much.
 const CHUNK_BYTES: usize = 1 << 20;
+/// The default of etcd's `--max-txn-ops`, and of the store's `operations_max`.
+const OPERATIONS_MAX: usize = 128;
 
 #[tonic::async_trait]
 impl KV for Server {
