@@ -26,7 +26,7 @@ fn is_applied(group: &Group) -> bool {
     let (sender, receiver) = mpsc::channel();
     let send = move |result: Result<_, _>| drop(sender.send(result));
     group.propose(b"x").on_complete_quick(send).unwrap();
-    receiver.recv_timeout(TIMEOUT / 2).is_ok_and(|result| result.is_ok())
+    receiver.recv_timeout(TIMEOUT / 2).map(Result::unwrap).is_ok()
 }
 
 fn is_apply_thread() -> bool {

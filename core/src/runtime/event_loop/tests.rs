@@ -209,6 +209,19 @@ fn a_call_that_waits_for_room_times_out_while_its_group_waits_for_the_disk() {
 }
 
 #[test]
+fn records_that_arrive_during_a_barrier_of_no_group_do_not_wait_for_a_tick() {
+    let mut stepped = Stepped::open();
+    let barrier = stepped.turn().expect("the node records its opening");
+    let _group = stepped.start_group();
+    for _ in 0..10 {
+        assert!(stepped.turn().is_none(), "one barrier at a time");
+    }
+    stepped.run(barrier);
+    assert_eq!(stepped.node.sleep_for(), Duration::ZERO);
+    assert!(stepped.turn().is_some(), "the group's first records must become durable");
+}
+
+#[test]
 fn a_proposal_that_arrives_as_the_disk_fails_reports_the_failure_and_not_a_full_disk() {
     let mut stepped = Stepped::open();
     let (group, barrier) = stepped.serving_group();

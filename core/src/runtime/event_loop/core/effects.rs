@@ -128,6 +128,7 @@ impl EventLoop {
     /// follows in the next turn, which does not sleep: by then more messages have arrived, and a
     /// leader answers all of them with one.
     pub fn barrier_done(&mut self, finished: FinishedBarrier) {
+        self.needs_turn = true;
         let durable = match self.disk.finish_barrier(finished) {
             Ok(durable) => durable,
             Err(error) => return self.storage_failed(error),

@@ -60,7 +60,7 @@ pub struct EventLoop {
     wakeups: Wakeups,
     /// When the last sleep was to end.
     sleeps_until: Instant,
-    /// [`EventLoop::assist`] may have left work.
+    /// [`EventLoop::assist`] or the end of a barrier may have left work.
     needs_turn: bool,
 }
 
