@@ -268,9 +268,51 @@ fn backups_by_hand_of_a_busy_group_leave_no_index_out() {
         is_over.store(true, SeqCst);
         result.unwrap();
     });
-    let spans = Archive::new(&*archive).spans(None).unwrap();
+    assert_no_gap(&archive, 4);
+}
+
+#[test]
+fn the_entries_between_two_chains_are_added_although_the_archive_fails_at_first() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    // The chain whose puts fail, and how many have.
+    let refused = Arc::new((Mutex::new(None::<String>), AtomicUsize::new(0)));
+    let of_archive = refused.clone();
+    let archive = hooked(&files, move |method, name| match &*of_archive.0.lock().unwrap() {
+        Some(chain) if method == "put" && name.contains(chain) => {
+            of_archive.1.fetch_add(1, SeqCst);
+            Err(Error::rejected(Code::Io, "the cable is loose"))
+        }
+        _ => Ok(()),
+    });
+    let options = |it| GroupOptions { retained_backups: 0, ..scheduled(&archive, OFTEN_MS, it) };
+    let member = alone(&folder, options);
+    backed_up(&member.group, "a");
+    let old_chain = Archive::new(&*files).newest(1, None).unwrap().unwrap().chain;
+
+    *refused.0.lock().unwrap() = Some(old_chain.clone());
+    propose(&member.group, &outweighing(0)).unwrap();
+    // The backup by hand lists the archive again between its increment and its state.
+    let group = member.group.clone();
+    let busy = hooked(&files, move |method, _| match method {
+        "list" => propose(&group, "meanwhile").map(drop),
+        _ => Ok(()),
+    });
+    assert_ne!(back_up(&member.group, &busy).unwrap().chain, old_chain);
+    // This has the schedule read the archive. A job that is running may fail once before that.
+    member.node.set_backup_key("").unwrap();
+    let before = refused.1.load(SeqCst);
+    eventually("another attempt", || (refused.1.load(SeqCst) > before + 2).then_some(()));
+    *refused.0.lock().unwrap() = None;
+    backed_up(&member.group, "b");
+    assert_no_gap(&files, 2);
+}
+
+fn assert_no_gap(archive: &Arc<dyn Storage>, chains_min: usize) {
+    let spans = Archive::new(&**archive).spans(None).unwrap();
     let spans = Vec::from_iter(spans.iter().flatten().map(|it| (it.first.index, it.last.index)));
-    assert!(spans.len() >= 4 && spans.windows(2).all(|two| two[1].0 <= two[0].1), "{spans:?}");
+    let is_reached = |at: usize| spans[..at].iter().any(|earlier| spans[at].0 <= earlier.1);
+    assert!(spans.len() >= chains_min && (1..spans.len()).all(is_reached), "{spans:?}");
 }
 
 #[test]

@@ -103,11 +103,6 @@ impl ScheduledJob {
             index = Some(found.index);
             made_at_ms = found.made_at_ms;
         }
-        if let Some((mut previous, current)) = chains.previous.take().zip(chains.current.as_ref()) {
-            // Every index stays restorable.
-            let through = current.state_index().min(log.applied_index);
-            self.extend(archive, &mut previous, &log, through)?;
-        }
         // In this order, the next chain is never ahead of one that can be restored.
         for chain in [&mut chains.current, &mut chains.next] {
             if let (Some(tip), true) = (chain.as_mut(), is_due) {
@@ -119,6 +114,11 @@ impl ScheduledJob {
         let Some(current) = &chains.current else {
             return Ok(index.map(|index| Sighting { index, made_at_ms, covered_index: None }));
         };
+        if let Some(previous) = &mut chains.previous {
+            // Every index stays restorable.
+            self.extend(archive, previous, &log, current.state_index().min(log.applied_index))?;
+            chains.previous = None;
+        }
         let index = current.index();
         let covered_index = (!log.has_changed_after(index)?).then_some(log.applied_index);
         Ok(Some(Sighting { index, made_at_ms, covered_index }))
