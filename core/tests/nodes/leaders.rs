@@ -84,10 +84,12 @@ fn a_follower_has_the_leader_change_the_members_and_a_removed_replica_can_be_for
     assert_eq!((unknown.code, unknown.outcome), (Code::UnknownMember, libraft::Outcome::Rejected));
     let done = change(&follower.group, vec![Change::remove(old as u64 + 1)]).unwrap();
     assert!(done.index > 0);
+    // It needs a confirmation from both others.
+    let is_released = |it: libraft::GroupStatus| it.role != Role::Leader && it.can_stop;
+    eventually("the release", || is_released(status(&removed.group)).then_some(()));
 
     follower.group.stop().wait().unwrap();
     assert_eq!(follower.node.forget_group(1).wait().unwrap_err().code, Code::MembershipInvalid);
-    eventually("the release", || status(&removed.group).can_stop.then_some(()));
     removed.group.stop().wait().unwrap();
     removed.node.forget_group(1).wait().unwrap();
     assert_eq!(removed.node.forget_group(1).wait().unwrap_err().code, Code::GroupNotFound);
