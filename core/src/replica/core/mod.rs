@@ -412,7 +412,7 @@ impl<C> Replica<C> {
         sleep
     }
 
-    /// Frees the buffers and the cache of consensus, which packing may keep. Call it after a drain.
+    /// Frees the buffers and the cache of consensus, for a sleep. Call it after a drain.
     pub fn shrink(&mut self) {
         if let Some(consensus) = self.phase.consensus_mut() {
             consensus.shrink(self.machine.applying());
