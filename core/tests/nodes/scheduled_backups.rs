@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::backups::{back_up, hooked, is_block, open_archive, verified};
 use crate::support::{
     await_problem, change, cluster_with, eventually, group_options, leader, members_of,
-    node_options, propose, recorder, reopen, status, transfer, Behaviour, Folder, Member, Messages,
-    TIMEOUT,
+    node_options, propose, read, recorder, reopen, status, transfer, Behaviour, Folder, Member,
+    Messages, TIMEOUT,
 };
 use libraft::backup::Archive;
 use libraft::machine::MachineKind;
@@ -384,4 +384,47 @@ fn archives_that_hang_are_named_and_do_not_stop_the_backups_into_another() {
     backed_up(&start_beside(&node, 1, &open_archive(&folder.node(9))), "a");
     unhealthy(&node, "group 2: scheduled backups fail: the backup to `backup_to` is overdue: `list` has not returned");
     drop(end);
+}
+
+#[test]
+fn a_leader_whose_state_a_skip_replaces_goes_on_with_backups_in_the_same_term() {
+    let folder = Folder::new();
+    let archive = open_archive(&folder.node(9));
+    let poisoned: Arc<[AtomicBool; 4]> = Arc::default();
+    let on_disk = || Behaviour { kind: MachineKind::OnDisk, ..Behaviour::default() };
+    let behaviour = |node_id: u64| {
+        let poisoned = poisoned.clone();
+        let apply = move || {
+            if poisoned[node_id as usize - 1].load(SeqCst) {
+                return Err(std::io::Error::other("poison").into());
+            }
+            Ok(())
+        };
+        Behaviour { before_apply: Some(Box::new(apply)), ..on_disk() }
+    };
+    let options = |options| scheduled(&archive, OFTEN_MS, options);
+    let members = cluster_with(&folder, 4, behaviour, options);
+    let leads = leader(&members);
+    let group = &members[leads].group;
+    // Only this one will have a state to give. As a voter it would take the leadership.
+    let learner = (leads + 1) % 4;
+    change(group, vec![Change::demote(learner as u64 + 1)]).unwrap();
+    let beside = start_beside(&members[leads].node, 2, &open_archive(&folder.node(8)));
+    backed_up(group, "before");
+
+    for other in (0..4).filter(|other| *other != leads) {
+        read(&members[other].group).unwrap();
+        poisoned[other].store(true, SeqCst);
+    }
+    let index = propose(group, "poison").unwrap().index;
+    eventually("the skip", || group.skip_entry(index).wait().ok());
+    eventually("the loss of the state", || (status(group).leading_term == 0).then_some(()));
+    // The node's schedule has now seen that too.
+    backed_up(&beside, "meanwhile");
+
+    members[learner].group.stop().wait().unwrap();
+    let machine = recorder(on_disk()).0;
+    let _restarted = members[learner].node.start_group(options(group_options(&[])), machine);
+    eventually("a state", || (members[leads].probe.restores() > 0).then_some(()));
+    backed_up(group, "after");
 }

@@ -290,7 +290,9 @@ impl ScheduledGroup {
             self.damaged = None;
         }
         if self.timetable.term().is_none() {
+            // It may serve again in the same term, as it does after a skip has replaced its state.
             self.events.clear();
+            self.events.extend([ChainEvent::Ended(None), ChainEvent::Outdated]);
         }
         let hang = self.archive.hang();
         let hang = hang.as_ref().map(|call| (call.label(), call.idle()));
