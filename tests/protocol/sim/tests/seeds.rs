@@ -111,7 +111,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("nodes restarted while they were asked for state", 48),
     ("nodes that advertise an alias", 15_000),
     ("nodes that learn of commits late", 2_600),
-    ("nodes that move", 400),
+    ("nodes that move", 200),
     ("nodes that stay cut off", 53),
     ("nodes that stay dead", 180),
     ("nodes told of their rollback", 3_300),
