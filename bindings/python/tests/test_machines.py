@@ -364,8 +364,10 @@ def test_a_callback_that_never_began_bars_no_id(
         group = loop.run_until_complete(program())
         if not is_queued:
             loop.close()
+        queued.clear()
         group.propose(b"x")
         assert not is_queued or queued.wait(TIMEOUT_S)
+    node.start_group(2, Counter())  # a free-threaded Python needs a start to notice it
     wait_for(lambda: group.status().failure)
     node.close()
     start(open_node(), again := Filed(file))

@@ -5,6 +5,7 @@ tests/examples/sql/run counts the space and the writes of a member, which needs 
 
 import concurrent.futures
 import contextlib
+import contextvars
 import io
 import os
 import sqlite3
@@ -289,7 +290,8 @@ def test_a_restore_waits_for_a_short_read_and_new_reads_wait_for_the_restore(
         with machine.read() as connection:
             restored = threads.submit(restore, machine, snapshot)
             assert is_closed.wait(TIMEOUT_S)
-            later = threads.submit(machine.count)
+            # A free-threaded Python passes the context on, which would make this a nested read.
+            later = threads.submit(contextvars.Context().run, machine.count)
             assert connection.execute(COUNT).fetchall() == [(OLD_ROWS,)]
         assert (restored.result(), later.result()) == (True, NEW_ROWS)
 

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from libraft._libraft import Entry, NativeReader, NativeReply, NativeWriter
+from libraft._threads import finalize_dropped
 from libraft._values import invalid, wrong_type
 from libraft._wakeup import running_loop
 from libraft.catalog import GroupFactory
@@ -55,6 +56,9 @@ class _Adapter:
         for task in [task for task in list(_tasks) if task.get_loop().is_closed()]:
             if deferred := _tasks.pop(task, None):
                 deferred.reply.cancel(has_begun=True)
+        for closed in [it for it in list(_nodes) if it.is_closed()]:
+            _nodes.pop(closed, None)
+            finalize_dropped()  # those that it has never run
 
     def _is_async(self, name: str) -> bool:
         return inspect.iscoroutinefunction(getattr(self._target, name, None))

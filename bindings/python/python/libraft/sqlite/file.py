@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import ClassVar, NamedTuple
 
+from libraft._threads import finalize_dropped
 from libraft.exceptions import ClosedError
 from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
@@ -110,9 +111,7 @@ class DatabaseFile:
             readers, self._idle_readers = self._idle_readers, []
         self._gate.open()
         self._descriptor.keep_wal(False)
-        # The writer is last, because it then checkpoints the WAL and deletes it.
-        for connection in (*readers, self.writer):
-            self._disconnect(connection)
+        self._disconnect_all(readers)
         self._descriptor.release()
 
     @contextlib.contextmanager
@@ -309,8 +308,7 @@ class DatabaseFile:
             with self._opening_lock:
                 with self._lock:
                     readers, self._idle_readers = self._idle_readers, []
-                for connection in (*readers, self.writer):
-                    self._disconnect(connection)
+                self._disconnect_all(readers)
                 return self._rename(received)
         finally:
             self._gate.open()
@@ -437,6 +435,13 @@ class DatabaseFile:
         writer.virtual_tables = {name.lower() for (name,) in rows}
         may_defer = writer.own("SELECT 1 FROM sqlite_master WHERE instr(lower(sql), 'deferred')")
         writer.has_work_at_commit = bool(rows or may_defer)
+
+    def _disconnect_all(self, readers: list[Connection]) -> None:
+        """The writer is last, because it then checkpoints the WAL and deletes it."""
+        for connections in (readers, [self.writer]):
+            for connection in connections:
+                self._disconnect(connection)
+            finalize_dropped()  # SQLite closes a connection only with its last statement
 
     def _disconnect(self, connection: Connection) -> None:
         if not connection.is_disposed:
