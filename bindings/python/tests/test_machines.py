@@ -5,6 +5,7 @@ import contextlib
 import gc
 import io
 import itertools
+import sys
 import threading
 import time
 import weakref
@@ -367,7 +368,8 @@ def test_a_callback_that_never_began_bars_no_id(
         queued.clear()
         group.propose(b"x")
         assert not is_queued or queued.wait(TIMEOUT_S)
-    node.start_group(2, Counter())  # a free-threaded Python needs a start to notice it
+    if is_queued and "free-threading" in sys.version:
+        node.start_group(2, Counter())  # only a start frees what the event loop has dropped
     wait_for(lambda: group.status().failure)
     node.close()
     start(open_node(), again := Filed(file))

@@ -56,9 +56,11 @@ class _Adapter:
         for task in [task for task in list(_tasks) if task.get_loop().is_closed()]:
             if deferred := _tasks.pop(task, None):
                 deferred.reply.cancel(has_begun=True)
-        for closed in [it for it in list(_nodes) if it.is_closed()]:
-            _nodes.pop(closed, None)
-            finalize_dropped()  # those that it has never run
+        # The callbacks that it has dropped before they began are cancelled when they are freed.
+        if closed_loops := [it for it in list(_nodes) if it.is_closed()]:
+            for closed in closed_loops:
+                _nodes.pop(closed, None)
+            finalize_dropped()
 
     def _is_async(self, name: str) -> bool:
         return inspect.iscoroutinefunction(getattr(self._target, name, None))

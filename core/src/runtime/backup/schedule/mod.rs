@@ -290,7 +290,8 @@ impl ScheduledGroup {
             self.damaged = None;
         }
         if self.timetable.term().is_none() {
-            // It may serve again in the same term, as it does after a skip has replaced its state.
+            // It may lead again in the same term, once a skip has replaced its state. It must then
+            // forget the full backup that it had begun, and read the archive.
             self.events.clear();
             self.events.extend([ChainEvent::Ended(None), ChainEvent::Outdated]);
         }
