@@ -1,6 +1,7 @@
 //! `raftctl` on a store.
 
 use std::io::{BufRead, BufReader, Write};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -46,6 +47,14 @@ impl Site {
 
     fn start(&self, arguments: &[&str]) -> Running {
         let mut command = self.command(arguments);
+        // A shell starts a background job with SIGQUIT ignored, and raftctl would pass that on.
+        // SAFETY: the closure makes one system call, which installs no handler.
+        unsafe {
+            command.pre_exec(|| {
+                libc::signal(libc::SIGQUIT, libc::SIG_DFL);
+                Ok(())
+            })
+        };
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         Running { lines: BufReader::new(child.stdout.take().unwrap()).lines(), child }
     }
