@@ -133,7 +133,9 @@ auto to_c(const std::vector<T> &values) {
 
 template <typename T, typename Raw>
 void copy(T &value, Raw raw) {
-  if constexpr (std::is_scalar_v<T> || std::is_constructible_v<T, Raw>) {
+  // A record is an aggregate. If its first field is a bool, any pointer would construct it.
+  if constexpr (std::is_scalar_v<T> ||
+                (std::is_constructible_v<T, Raw> && !std::is_aggregate_v<T>)) {
     value = static_cast<T>(raw);  // a number, a duration, a text or a handle
   } else if constexpr (std::is_same_v<T, std::string>) {
     value.assign(raw->data, raw->data_len);
