@@ -1,6 +1,6 @@
 # Builds libraft with cargo, for FetchContent and add_subdirectory. As find_package(libraft) does,
 # it gives the targets libraft::libraft, the shared library, and libraft::libraft_static.
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 4.4)
 if(CMAKE_CURRENT_SOURCE_DIR STREQUAL CMAKE_CURRENT_BINARY_DIR)
   message(FATAL_ERROR "This would overwrite libraft's Makefile. Use: cmake -B target/build")
 endif()

@@ -32,7 +32,7 @@ CARGO_BUILD  = $(CARGO) build --locked --profile $(PROFILE)
 CARGO_RUN    = $(CARGO) run --locked --profile $(PROFILE)
 CONFORMANCE  = $(MAKE) --no-print-directory -C tests/conformance PROFILE=$(PROFILE)
 # $(call example,NAME) compiles a server of examples/c.
-example      = $(CC) $(CFLAGS) -std=c11 -Wall -Wextra -pedantic -Werror -Iinclude examples/c/$(1).c \
+example      = $(CC) $(CFLAGS) -std=c23 -Wall -Wextra -pedantic -Werror -Iinclude examples/c/$(1).c \
     examples/c/server.c -o $(BUILD)/$(1) $(BUILD)/libraft.a -pthread -ldl -lm
 
 .DEFAULT_GOAL := help

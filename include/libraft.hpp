@@ -11,11 +11,11 @@
  * groups through a Client (libraft/client.hpp). The catalog, checkpoint stores, supplied
  * connections and stopped nodes are in libraft/experimental.hpp.
  *
- * The C++ API consists of headers only and needs C++17 or later. It is built on the C API in
+ * The C++ API consists of headers only and needs C++23. It is built on the C API in
  * libraft.h and uses the same names. What is not explained here is explained there.
  *
  *   make install PREFIX=/usr/local
- *   c++ -std=c++17 program.cpp $(pkg-config --cflags --libs libraft)
+ *   c++ -std=c++23 program.cpp $(pkg-config --cflags --libs libraft)
  *
  *
  * A COMPLETE PROGRAM: a group of one member, whose state is a sum

@@ -23,10 +23,13 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-java@v4
-        with: {distribution: temurin, java-version: "17"}
+        with: {distribution: temurin, java-version: "25"}
       - uses: actions/setup-node@v4
-        with: {node-version: "20"}
+        with: {node-version: "26"}
+      - uses: mamba-org/setup-micromamba@v2
+        with: {environment-name: dist, create-args: python=3.14 gcc=16 gxx=16 cmake maven}
       - run: make dist
+        shell: bash -el {0}
       - uses: actions/upload-artifact@v4
         with:
           name: dist
@@ -52,11 +55,12 @@ jobs:
       - uses: actions/download-artifact@v4
         with: {name: dist, path: target/packages}
       - uses: actions/setup-python@v5
-        with: {python-version: "3.12"}
+        with: {python-version: "3.14"}
       - uses: actions/setup-node@v4
-        with: {node-version: "20"}
+        with: {node-version: "26"}
       - uses: actions/setup-java@v4
-        with: {distribution: temurin, java-version: "17"}
+        with: {distribution: temurin, java-version: "25"}
+      - run: python -m pip install 'cmake>=4.4'
       - if: runner.os == 'Windows'
         run: choco install --no-progress --yes pkgconfiglite
       - run: tests/packages/install/first-programs target/packages ${{ matrix.target }}
@@ -77,11 +81,11 @@ jobs:
         include:
           - runner: ubuntu-24.04
             target: x86_64-unknown-linux-musl
-            image: alpine:3.21
+            image: alpine:edge
           - runner: ubuntu-24.04-arm
             target: aarch64-unknown-linux-musl
-            image: alpine:3.21
-          # CentOS 7, with conda.
+            image: alpine:edge
+          # CentOS 7, with conda. Node.js needs a newer glibc.
           - runner: ubuntu-24.04
             target: x86_64-unknown-linux-gnu
             image: condaforge/linux-anvil-cos7-x86_64
@@ -97,14 +101,14 @@ jobs:
               --env TARGET=${{ matrix.target }} ${{ matrix.image }} sh -e <<'END'
           case $TARGET in
             *-musl)
-              apk add bash build-base cmake pkgconf python3 nodejs npm openjdk17-jdk </dev/null
+              apk add bash build-base cmake pkgconf python3 nodejs-current npm openjdk25-jdk </dev/null
               tests/packages/install/first-programs target/packages "$TARGET" </dev/null
               ;;
             *)
               test "$(getconf GNU_LIBC_VERSION)" = "glibc 2.17"
-              conda create --yes --name first python=3.12 nodejs=20 openjdk=17 \
+              conda create --yes --name first python=3.14 openjdk=25 \
                   c-compiler sysroot_linux-64=2.17 cmake make pkg-config </dev/null
-              conda run --name first tests/packages/install/first-programs target/packages "$TARGET" </dev/null
+              conda run --name first tests/packages/install/first-programs target/packages "$TARGET" c python java </dev/null
               ;;
           esac
           END

@@ -4,7 +4,7 @@
 // A hash divides the keys into 64 regions. Each region is a Raft group, which a catalog creates,
 // moves and deletes. A node keeps all its regions in one database.
 //
-//     c++ -std=c++17 -O2 kv_on_rocksdb.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
+//     c++ -std=c++23 -O2 kv_on_rocksdb.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
 //
 // Three processes form the catalog. Give each the same three --member, at every start:
 //

@@ -1,7 +1,7 @@
 // rocksdb_client: a shell for kv_on_rocksdb.cpp. It knows which region has a key. libraft finds a
 // node that has the region, also while regions move and nodes fail.
 //
-//     c++ -std=c++17 -O2 rocksdb_client.cpp $(pkg-config --cflags --libs libraft)
+//     c++ -std=c++23 -O2 rocksdb_client.cpp $(pkg-config --cflags --libs libraft)
 //     echo 'put greeting "hello world" get greeting' | rocksdb_client 127.0.0.1:7001,127.0.0.1:7002
 //
 // If the nodes have a cluster key, set LIBRAFT_CLIENT_KEY to a key from `raftctl client-key`. A

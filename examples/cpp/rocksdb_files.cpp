@@ -1,7 +1,7 @@
 // A state machine with a RocksDB of its own, whose snapshots are the files of a checkpoint. The
 // sender copies nothing, and the receiver writes each file once.
 //
-//     c++ -std=c++17 rocksdb_files.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
+//     c++ -std=c++23 rocksdb_files.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
 //     ./a.out data-1 1 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003
 //
 // The arguments are a directory, the number of this node, and the addresses of all nodes. Give them

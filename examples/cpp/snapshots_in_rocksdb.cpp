@@ -1,6 +1,6 @@
 // Keeps snapshots in RocksDB's Env, with a file-system adaptor. The state is a list of words.
 //
-//     c++ -std=c++17 snapshots_in_rocksdb.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
+//     c++ -std=c++23 snapshots_in_rocksdb.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
 //     ./a.out data hello        adds a word, and takes a snapshot
 //     ./a.out data world        restores the list from the Env, and adds another word
 #include <cstdlib>

@@ -29,7 +29,7 @@ raftctl:
 # For `make demo-mixed`.
 examples: $(BUILD)/kv-c $(BUILD)/kv-cpp java
 	$(CARGO_BUILD) -p kv -p libraft-demo
-	javac --release 17 -cp $(TARGET)/java/classes -d $(TARGET)/java-driver $(ROOT)/examples/java/Kv.java
+	javac --release 25 -cp $(TARGET)/java/classes -d $(TARGET)/java-driver $(ROOT)/examples/java/Kv.java
 	mkdir -p $(TARGET)/node-kv/node_modules
 	ln -sfn ../../../bindings/node $(TARGET)/node-kv/node_modules/libraft
 
@@ -44,7 +44,7 @@ node:
 
 java:
 	mvn -B -q -f $(ROOT)/bindings/java -Dcargo.profile=$(PROFILE) compile
-	javac --release 17 -Xlint:all -Werror -cp $(TARGET)/java/classes -d $(TARGET)/java-driver drivers/java/*.java
+	javac --release 25 -Xlint:all -Werror -cp $(TARGET)/java/classes -d $(TARGET)/java-driver drivers/java/*.java
 
 c cpp cpp-noexcept: %: $(BUILD)/driver-%
 
@@ -60,10 +60,10 @@ LINK = $(if $(PROFILE:dev=),-O2) -g1 -Wall -Wextra -pedantic -Werror -Wshadow -W
     -I$(ROOT)/include $(filter %.c %.cpp,$^) $(BUILD)/libraft.a -pthread -ldl -lm -o $@.new && mv $@.new $@
 
 $(BUILD)/driver-c $(BUILD)/kv-c: $(LIBRARY)
-	@$(CC) -std=c11 $(CFLAGS) $(LINK)
+	@$(CC) -std=c23 $(CFLAGS) $(LINK)
 
 $(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept $(BUILD)/kv-cpp: $(LIBRARY)
-	@$(CXX) -std=c++17 $(CXXFLAGS) $(LINK)
+	@$(CXX) -std=c++23 $(CXXFLAGS) $(LINK)
 
 $(BUILD)/libraft.a: always
 	$(CARGO_BUILD) -p libraft-ffi

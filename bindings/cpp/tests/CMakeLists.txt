@@ -1,5 +1,5 @@
 # The tests of the C++ headers. ffi/tests/CMakeLists.txt adds this folder, and has the functions.
-cmake_minimum_required(VERSION 3.24)
+cmake_minimum_required(VERSION 4.4)
 enable_language(CXX)
 find_package(doctest REQUIRED)
 set(CMAKE_CXX_EXTENSIONS OFF)

@@ -26,9 +26,8 @@ export function onAbort(signal: AbortSignal, subscriber: () => void): (() => voi
   const all = subscribers.get(signal) ?? new Set();
   if (all.size === 0) {
     subscribers.set(signal, all);
-    // Another listener cannot stop the event from reaching this one, from Node.js 20.5 on.
-    if (addAbortListener as unknown) addAbortListener(signal, notify as (event: Event) => void);
-    else signal.addEventListener('abort', notify);
+    // Another listener cannot stop the event from reaching this one.
+    addAbortListener(signal, notify as (event: Event) => void);
   }
   all.add(subscriber);
   return () => {

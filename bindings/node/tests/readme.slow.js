@@ -45,7 +45,7 @@ test('every program in the README is strict TypeScript, and JavaScript that can 
     writeFileSync(join(path, `typescript-${i}.mts`), text);
     if (language === 'js') writeFileSync(join(path, `javascript-${i}.mjs`), text);
   });
-  const compilerOptions = { strict: true, checkJs: true, noEmit: true, module: 'node16', target: 'es2022' };
+  const compilerOptions = { strict: true, checkJs: true, noEmit: true, module: 'nodenext', types: ['node'] };
   writeFileSync(join(path, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['*.m*'] }));
   const compiler = join(BINDING, 'node_modules/typescript/bin/tsc');
   // The compiler lists the files that it has checked, and their errors.

@@ -1,7 +1,7 @@
 # A project that gets libraft with FetchContent, and runs the first programs in C and C++.
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C CXX)
-set(CMAKE_CXX_STANDARD 17)
+set(CMAKE_CXX_STANDARD 23)
 
 include(FetchContent)
 FetchContent_Declare(libraft SOURCE_DIR "${PROJECT_SOURCE_DIR}/../../..")

@@ -1,6 +1,6 @@
-cmake_minimum_required(VERSION 3.13)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C CXX)
-set(CMAKE_CXX_STANDARD 17)
+set(CMAKE_CXX_STANDARD 23)
 find_package(libraft 1.0 REQUIRED)
 add_executable(hello-shared hello.c)
 target_link_libraries(hello-shared PRIVATE libraft::libraft)

@@ -25,6 +25,7 @@ import java.time.Instant;
  * <p>On macOS and Windows, each class loader loads its own copy of the native half, which stays
  * loaded too: see {@code JNI_OnLoad}.
  */
+@SuppressWarnings("restricted") // It needs --enable-native-access, as the manual says.
 final class NativeLibrary {
     /** Names a file to load in place of those in the jar. */
     private static final String OVERRIDE = "io.libraft.library";

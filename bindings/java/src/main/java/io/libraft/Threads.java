@@ -1,8 +1,5 @@
 package io.libraft;
 
-import java.lang.reflect.Method;
-import java.security.AccessController;
-import java.security.PrivilegedAction;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -15,9 +12,6 @@ final class Threads {
     static final long IDLE_MS = 1_000;
 
     static final Executor SHARED = pool("libraft-task", Threads.class.getClassLoader());
-
-    /** {@code Thread.isVirtual}, or null if this version of Java does not have it. */
-    private static final Method IS_VIRTUAL = findIsVirtual();
 
     private Threads() {}
 
@@ -34,12 +28,10 @@ final class Threads {
 
     /**
      * A thread may outlive the application that causes its start. So it inherits nothing: no class
-     * loader, no thread locals and no access control context.
+     * loader and no thread locals.
      */
-    @SuppressWarnings("removal") // Threads take their context from here as long as there is one.
     static Thread create(Runnable body, String name, ClassLoader loader) {
-        PrivilegedAction<Thread> create = () -> new Thread(null, body, name, 0, false);
-        Thread thread = AccessController.doPrivileged(create);
+        Thread thread = new Thread(null, body, name, 0, false);
         thread.setContextClassLoader(loader);
         thread.setDaemon(true);
         return thread;
@@ -50,27 +42,11 @@ final class Threads {
      * so it parks while a platform thread makes the call.
      */
     static <T> T unpinned(Supplier<T> call) {
-        if (!isVirtual()) {
+        if (!Thread.currentThread().isVirtual()) {
             return call.get();
         }
         Pending<T> result = new Pending<>(null, null, null);
         result.completeAsync(call, SHARED);
         return result.block();
-    }
-
-    private static boolean isVirtual() {
-        try {
-            return IS_VIRTUAL != null && (boolean) IS_VIRTUAL.invoke(Thread.currentThread());
-        } catch (ReflectiveOperationException preview) {
-            return false;
-        }
-    }
-
-    private static Method findIsVirtual() {
-        try {
-            return Thread.class.getMethod("isVirtual");
-        } catch (NoSuchMethodException e) {
-            return null;
-        }
     }
 }

@@ -6,7 +6,7 @@
  * native library, so:
  *
  * <ul>
- *   <li>From Java 24 on, pass {@code --enable-native-access=ALL-UNNAMED}, or on the module path
+ *   <li>Pass {@code --enable-native-access=ALL-UNNAMED}, or on the module path
  *       {@code --enable-native-access=io.libraft}.
  *   <li>A shaded jar must not relocate this package.
  * </ul>

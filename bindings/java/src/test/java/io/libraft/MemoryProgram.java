@@ -10,6 +10,7 @@ import java.util.concurrent.Semaphore;
  * Makes good and bad proposals, and prints the least memory, in bytes, that was in use in each
  * tenth of the run.
  */
+@SuppressWarnings("restricted")
 final class MemoryProgram implements StateMachine {
     private static final int IN_FLIGHT = 512;
     private static final int BATCH = 4;

@@ -16,7 +16,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Checks that blocking calls release the carrier of a virtual thread. {@code VirtualThreadTest}
- * runs it on a newer Java, with a single carrier.
+ * runs it with a single carrier.
  */
 final class VirtualThreadProgram {
     private static final long TIMEOUT_SECONDS = Long.getLong("timeout", 60);
@@ -179,11 +179,7 @@ final class VirtualThreadProgram {
                         done.completeExceptionally(error);
                     }
                 };
-        try {
-            Thread.class.getMethod("startVirtualThread", Runnable.class).invoke(null, body);
-        } catch (ReflectiveOperationException e) {
-            throw new IllegalStateException("this needs Java 21 or newer", e);
-        }
+        Thread.startVirtualThread(body);
         return done;
     }
 

@@ -8,7 +8,6 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** Needs the newer Java that {@code .ci/setup java-virtual} installs. */
 @Tag("slow")
 class VirtualThreadTest {
     @Test
@@ -26,7 +25,6 @@ class VirtualThreadTest {
                                 "-cp",
                                 Programs.binding() + ":" + tests,
                                 "io.libraft.VirtualThreadProgram"));
-        java.command().set(0, Programs.ROOT + "/target/tools/jdk/lib/jvm/bin/java");
         Process process = java.start();
         process.waitFor(5, TimeUnit.MINUTES);
         Programs.Ended ended = Programs.end(folder, process);
