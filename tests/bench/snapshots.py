@@ -13,7 +13,6 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "rig"))
 import libraft  # noqa: E402
@@ -31,8 +30,6 @@ ROWS = [
 ]
 COLUMNS = ["no old state", "unchanged", "100 updates", "100 inserts"]
 COLUMNS += ["from another leader", "after a compaction"]
-
-_Result = TypeVar("_Result")
 
 
 def main() -> None:
@@ -62,7 +59,7 @@ def main() -> None:
         )
 
 
-def measure_changes(group: "Group") -> Iterator[int]:
+def measure_changes(group: Group) -> Iterator[int]:
     """The bytes sent in each of COLUMNS. The member has the state of the column before."""
     yield group.catch_up(leader=1)
     yield group.catch_up(leader=1)
@@ -75,7 +72,7 @@ def measure_changes(group: "Group") -> Iterator[int]:
     yield group.catch_up(leader=2)
 
 
-def measure_resuming(group: "Group", first_bytes: int) -> int:
+def measure_resuming(group: Group, first_bytes: int) -> int:
     """The bytes sent after a transfer was killed, and the state has changed."""
     killed = threading.Event()
 
@@ -222,10 +219,10 @@ def start(
     )
 
 
-def retried(call: Callable[[], _Result]) -> _Result:
+def retried[Result](call: Callable[[], Result]) -> Result:
     """Repeats a call that has had no effect, as during an election."""
 
-    def attempt() -> list[_Result]:
+    def attempt() -> list[Result]:
         with contextlib.suppress(libraft.UnavailableError, libraft.NotLeaderError):
             return [call()]
         return []

@@ -57,7 +57,7 @@ listen store
 """
 
 
-def early(site: "Site") -> None:
+def early(site: Site) -> None:
     """`connect` without a timeout waits for members that start later."""
     site.start_haproxy()
     connecting = in_thread(lambda: site.connect(timeout=None))
@@ -71,7 +71,7 @@ def early(site: "Site") -> None:
         writer.wait_for_writes()
 
 
-def kill(site: "Site") -> None:
+def kill(site: Site) -> None:
     """Each member is killed in turn, so the client's is among them."""
     store = site.start()
     with witnessed(store), Writer(store, "keyed") as writer:
@@ -82,7 +82,7 @@ def kill(site: "Site") -> None:
             site.start_members()
 
 
-def pause(site: "Site") -> None:
+def pause(site: Site) -> None:
     """Each member is paused in turn, until writes have resumed without it."""
     store = site.start()
     with witnessed(store), Writer(store, "keyed") as writer:
@@ -95,7 +95,7 @@ def pause(site: "Site") -> None:
             site.wait_until(number, "ready")
 
 
-def idle(site: "Site") -> None:
+def idle(site: Site) -> None:
     """The client makes no call for much longer than HAProxy's timeout."""
     store = site.start(idle_timeout_s=2)
     with witnessed(store):
@@ -109,7 +109,7 @@ def idle(site: "Site") -> None:
             pass
 
 
-def restart(site: "Site") -> None:
+def restart(site: Site) -> None:
     """A rolling restart fails no write, even without an idempotency key."""
     store = site.start()
     with witnessed(store), Writer(store, "keyed") as writer, contextlib.ExitStack() as stack:
@@ -166,7 +166,7 @@ class Writer:
         self._stop = threading.Event()
         self._writing = in_thread(self._write)
 
-    def __enter__(self) -> "Writer":
+    def __enter__(self) -> Writer:
         return self
 
     def __exit__(self, failure: object, *_: object) -> None:

@@ -28,7 +28,7 @@ LANGUAGES = {
         "java -cp libraft-1.0.0-rc.2.jar:. {Name}",
     ),
     "C++": (
-        "c++ -std=c++17 {name}.cpp $(pkg-config --cflags --libs libraft) -o {name}",
+        "c++ -std=c++23 {name}.cpp $(pkg-config --cflags --libs libraft) -o {name}",
         "./{name}",
     ),
 }
@@ -38,7 +38,7 @@ RAFTCTL = "import sys; from libraft._raftctl import main; sys.exit(main())"
 TAB = re.compile(r"^<details>\n<summary>(.*?)</summary>\n(.*?)^</details>$", re.M | re.S)
 
 
-def test_the_bank_survives_a_kill_a_lost_disk_and_a_repeated_request(reader: "Reader") -> None:
+def test_the_bank_survives_a_kill_a_lost_disk_and_a_repeated_request(reader: Reader) -> None:
     reader.prepare_bank()
     reader.type_block()
     for number in reader.nodes:
@@ -69,7 +69,7 @@ def test_the_bank_survives_a_kill_a_lost_disk_and_a_repeated_request(reader: "Re
     assert not reader.blocks("console")
 
 
-def test_the_service_of_the_bank_restarts_without_an_outage(reader: "Reader") -> None:
+def test_the_service_of_the_bank_restarts_without_an_outage(reader: Reader) -> None:
     reader.prepare_bank()
     reader.open("tutorials/three-hosts.md")
     [create_key] = re.findall(r"^.*raftctl cluster-key.*", reader.page, re.M)
@@ -95,7 +95,7 @@ def test_the_service_of_the_bank_restarts_without_an_outage(reader: "Reader") ->
     assert reader.shell("teller bank-3 balance ada") == "100\n"
 
 
-def test_the_shop_sells_once_and_the_job_moves_on_when_its_node_is_killed(reader: "Reader") -> None:
+def test_the_shop_sells_once_and_the_job_moves_on_when_its_node_is_killed(reader: Reader) -> None:
     reader.open("tutorials/store.md")
     shop, job = reader.blocks("sh")
     assert [reader.shell(shop)] == reader.blocks("text")
@@ -125,7 +125,7 @@ def test_the_shop_sells_once_and_the_job_moves_on_when_its_node_is_killed(reader
         assert node.interrupt() == {"Python": 0, "Java": 130}.get(reader.language, -signal.SIGINT)
 
 
-def test_a_client_writes_to_a_store_and_proposes_to_a_counter(reader: "Reader") -> None:
+def test_a_client_writes_to_a_store_and_proposes_to_a_counter(reader: Reader) -> None:
     visit = reader.compile("guides/clients.md", "visit")
     counter = runpy.run_path(str(COUNTER))["Counter"]()
     key = libraft.generate_cluster_key()
@@ -141,12 +141,12 @@ def test_a_client_writes_to_a_store_and_proposes_to_a_counter(reader: "Reader") 
             assert store.get("flags/dark-mode").text == "on"
 
 
-def test_a_watch_after_a_read_sees_a_guarded_write(reader: "Reader") -> None:
+def test_a_watch_after_a_read_sees_a_guarded_write(reader: Reader) -> None:
     report = reader.compile("guides/store.md", "report")
     assert reader.shell(f"{report}; {report}") == "new: reports/1\nnew: reports/2\n"
 
 
-def test_a_folder_comes_back_from_a_storage_of_the_program(reader: "Reader") -> None:
+def test_a_folder_comes_back_from_a_storage_of_the_program(reader: Reader) -> None:
     notes = reader.compile("guides/snapshot-storage.md", "notes")
     storage = reader.folder / "notes-snapshots"
     if reader.language == "Python":  # Its storage is a database, and imports this.
@@ -161,7 +161,7 @@ def test_a_folder_comes_back_from_a_storage_of_the_program(reader: "Reader") -> 
 
 
 @pytest.fixture(params=LANGUAGES)
-def reader(request: pytest.FixtureRequest) -> Iterator["Reader"]:
+def reader(request: pytest.FixtureRequest) -> Iterator[Reader]:
     with work_folder("manual") as folder, Cluster(folder) as cluster:
         yield Reader(cluster, request.param)
 

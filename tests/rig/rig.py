@@ -15,14 +15,12 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import TypeVar
+from typing import Self
 
 ROOT = Path(__file__).resolve().parents[2]
 # The timeout of every wait, long enough for a busy host.
 TIMEOUT_S = 120
 
-_Result = TypeVar("_Result")
-_Cluster = TypeVar("_Cluster", bound="Cluster")
 _PR_SET_PDEATHSIG = 1
 # Looked up now, because a forked child of a program with threads must not call the dynamic linker.
 _prctl = ctypes.CDLL(None).prctl
@@ -33,7 +31,9 @@ def die_with_parent() -> None:
     _prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
-def wait_for(what: str, condition: Callable[[], _Result | None], pause_s: float = 0.02) -> _Result:
+def wait_for[Result](
+    what: str, condition: Callable[[], Result | None], pause_s: float = 0.02
+) -> Result:
     """Polls `condition`, and returns its first true result. Raises TimeoutError after TIMEOUT_S."""
     deadline = time.monotonic() + TIMEOUT_S
     while not (result := condition()):
@@ -100,7 +100,7 @@ class Cluster:
         self.environment = {**os.environ, "LIBRAFT_CLUSTER_KEY": _new_cluster_key()}
         self._cleanup = contextlib.ExitStack()
 
-    def __enter__(self: _Cluster) -> _Cluster:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -130,7 +130,7 @@ class Cluster:
         log: Path,
         cwd: Path | None,
         pass_fds: Sequence[int] = (),
-    ) -> "subprocess.Popen[bytes]":
+    ) -> subprocess.Popen[bytes]:
         """Starts a child that appends its standard output and error to two files. Tests use
         `Process.start` instead."""
         with output.open("ab") as stdout, log.open("ab") as stderr:
@@ -244,11 +244,11 @@ class Process:
         """Like `terminate`, with the signal of Ctrl-C."""
         return self._stop(signal.SIGINT)
 
-    def wait_for(self, what: str, condition: Callable[[], _Result | None]) -> _Result:
+    def wait_for[Result](self, what: str, condition: Callable[[], Result | None]) -> Result:
         """Like the function `wait_for`, but fails as soon as the process exits. The error quotes
         the end of the process's output."""
 
-        def checked() -> _Result | None:
+        def checked() -> Result | None:
             status = self._started().poll()
             result = condition()
             if not result and status is not None:
@@ -298,7 +298,7 @@ class Process:
         self._read_bytes += len(line)
         return line.decode().rstrip("\n")
 
-    def _started(self) -> "subprocess.Popen[bytes]":
+    def _started(self) -> subprocess.Popen[bytes]:
         assert self._child, f"{self.name} is not started"
         return self._child
 

@@ -23,7 +23,7 @@ class Counter(libraft.StateMachine):
         self.destroyed = 0
         self.before_apply: Callable[[], object] = lambda: None
 
-    def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+    def apply(self, entries: list[libraft.Entry]) -> list[bytes]:
         results = []
         for entry in entries:
             if entry.data == b"raise":

@@ -20,7 +20,7 @@ class Summer(libraft.StateMachine):
     def __init__(self) -> None:
         self.total = 0
 
-    def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+    def apply(self, entries: list[libraft.Entry]) -> list[bytes]:
         results = []
         for entry in entries:
             self.total += len(entry.data)

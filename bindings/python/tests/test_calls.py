@@ -21,7 +21,7 @@ def test_futures_can_be_awaited_more_than_once_and_by_many(group: libraft.Group)
         both = await asyncio.gather(*(wait(futures[1]) for _ in range(2)))
         assert both[0].index == both[1].index
 
-    async def wait(future: "libraft.Future[libraft.Completion]") -> libraft.Completion:
+    async def wait(future: libraft.Future[libraft.Completion]) -> libraft.Completion:
         return await future
 
     asyncio.run(program())

@@ -39,7 +39,7 @@ entered = threading.Event()
 
 def run(
     program: str, folder: Path, *, preamble: str = PROGRAM, code: int = 0
-) -> "subprocess.CompletedProcess[str]":
+) -> subprocess.CompletedProcess[str]:
     done = subprocess.run(
         [sys.executable, "-X", "dev", "-c", preamble + program, str(folder / "node")],
         capture_output=True,

@@ -25,7 +25,7 @@ def wait_for_child():
 
 
 @contextlib.contextmanager
-def running(program: str, directory: Path) -> Iterator["subprocess.Popen[str]"]:
+def running(program: str, directory: Path) -> Iterator[subprocess.Popen[str]]:
     """Children that wait for the end of the standard input live until the block ends."""
     command = [sys.executable, "-u", "-W", "ignore", "-c", PREAMBLE + program, str(directory)]
     pipe = subprocess.PIPE
@@ -36,7 +36,7 @@ def running(program: str, directory: Path) -> Iterator["subprocess.Popen[str]"]:
             process.kill()
 
 
-def read_line(process: "subprocess.Popen[str]") -> str:
+def read_line(process: subprocess.Popen[str]) -> str:
     assert process.stdout is not None
     return process.stdout.readline().strip()
 

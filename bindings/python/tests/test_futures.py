@@ -6,7 +6,6 @@ import contextlib
 import contextvars
 import functools
 import gc
-import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
@@ -67,8 +66,7 @@ def test_asyncio_wait_returns_the_futures_that_it_was_given(
         gate.set()
         done, pending = await asyncio.wait(futures, timeout=TIMEOUT_S)
         assert (len(done), len(pending)) == (10, 0)
-        # Up to Python 3.10, asyncio.wait made tasks of all futures that are not its own.
-        assert done == futures or sys.version_info < (3, 11)
+        assert done == futures
 
     asyncio.run(program())
 
@@ -103,7 +101,7 @@ def test_callbacks_run_on_the_event_loop_in_order_and_in_their_context(
         future = group.propose(b"x")
         last = asyncio.Event()
 
-        def called(done: "libraft.Future[libraft.Completion]") -> None:
+        def called(done: libraft.Future[libraft.Completion]) -> None:
             assert asyncio.get_running_loop() is loop
             seen.append((done is future, who.get()))
 
@@ -155,7 +153,7 @@ def test_callbacks_run_on_a_thread_of_python_where_there_is_no_event_loop(
     def leave(_: object) -> None:
         raise Odd
 
-    def called(done: "libraft.Future[libraft.Completion]") -> None:
+    def called(done: libraft.Future[libraft.Completion]) -> None:
         # This is a normal Python thread, so it may wait for calls.
         group.propose(b"from a callback").result(TIMEOUT_S)
         threads.append(threading.current_thread())

@@ -30,10 +30,10 @@ class Shared(libraft.ConcurrentStateMachine["list[bytes]"]):
     def apply(self, entries: list[libraft.Entry]) -> None:
         self.entries += [entry.data for entry in entries]
 
-    def prepare_snapshot(self) -> "list[bytes]":
+    def prepare_snapshot(self) -> list[bytes]:
         return list(self.entries)
 
-    def save_snapshot(self, prepared: "list[bytes]", writer: libraft.SnapshotWriter) -> None:
+    def save_snapshot(self, prepared: list[bytes], writer: libraft.SnapshotWriter) -> None:
         self.saving.set()
         assert self.may_save.wait(TIMEOUT_S)
         writer.write(b"\n".join(prepared))
@@ -41,7 +41,7 @@ class Shared(libraft.ConcurrentStateMachine["list[bytes]"]):
     def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         self.entries = reader.read().split(b"\n")
 
-    def release_snapshot(self, prepared: "list[bytes]") -> None:
+    def release_snapshot(self, prepared: list[bytes]) -> None:
         self.released.append(prepared)
 
 
@@ -91,7 +91,7 @@ class Coroutines(libraft.StateMachine):
         self.count = 0
         self.loops: set[asyncio.AbstractEventLoop] = set()
 
-    async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+    async def apply(self, entries: list[libraft.Entry]) -> list[bytes]:
         await asyncio.sleep(0)
         self.loops.add(asyncio.get_running_loop())
         if any(entry.data == b"raise" for entry in entries):
@@ -175,7 +175,7 @@ def test_a_coroutine_that_outlives_its_group_keeps_its_machine(open_node: OpenNo
         destroyed: list[str] = []
 
         class Slow(Coroutines):
-            async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+            async def apply(self, entries: list[libraft.Entry]) -> list[bytes]:
                 entered.set()
                 await held.wait()
                 destroyed.append("returned")
@@ -208,7 +208,7 @@ class Suspended(Coroutines):
         super().__init__()
         self.entered, self.may_return = asyncio.Event(), asyncio.Event()
 
-    async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+    async def apply(self, entries: list[libraft.Entry]) -> list[bytes]:
         self.entered.set()
         await self.may_return.wait()
         return await super().apply(entries)

@@ -39,7 +39,7 @@ def failed(open_node: OpenNode, node_id: int) -> tuple[libraft.Node, libraft.Gro
     return node, group
 
 
-async def awaited(future: "libraft.Future[Any]") -> None:
+async def awaited(future: libraft.Future[Any]) -> None:
     await future
 
 

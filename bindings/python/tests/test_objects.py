@@ -9,13 +9,16 @@ import math
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import libraft
 import pytest
 from conftest import ALONE, fails
 from libraft import Code
 from libraft.testing import entries
+
+if TYPE_CHECKING:
+    from numbers import Number
 
 
 class Shop:
@@ -99,6 +102,16 @@ def test_calls_block_or_are_awaited_and_a_key_applies_once(shop: Shop) -> None:
     assert abs(shop.draw()[0] / 1000 - time.time()) < 3600
     assert shop.draw()[1] != shop.draw()[1]
     assert not hasattr(shop, "unmarked") and not hasattr(shop, "stock")
+
+
+def test_an_annotation_may_name_what_only_a_type_checker_imports(tmp_path: Path) -> None:
+    class Mirror:
+        @libraft.command
+        def echo(self, value: Number | int) -> Number | int:
+            return value
+
+    with replicate(Mirror(), tmp_path) as mirror:
+        assert mirror.echo(7) == 7
 
 
 def test_a_query_is_followed(shop: Shop) -> None:

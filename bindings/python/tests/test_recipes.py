@@ -6,7 +6,7 @@ import runpy
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from libraft import Store
@@ -14,10 +14,9 @@ from libraft.store import Operation
 
 RECIPES = Path(__file__).resolve().parents[3] / "examples/python/store"
 TIMEOUT = 60
-T = TypeVar("T")
 
 
-def found(value: T | None) -> T:
+def found[T](value: T | None) -> T:
     assert value is not None
     return value
 

@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, cast
@@ -52,7 +52,7 @@ class Addressed(libraft.Storage):
         run("Storage.remove", None, self.address, name)
 
     def list(self, prefix: str) -> Iterator[str]:
-        return iter(cast(Any, run("Storage.list", None, self.address, prefix)))
+        return iter(cast(Iterable[str], run("Storage.list", None, self.address, prefix)))
 
 
 @pytest.fixture(scope="module")
@@ -91,7 +91,7 @@ def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
                     if not client.list_buckets()["Buckets"]:
                         client.create_bucket(Bucket="tests")
                     client.put_object(Bucket="tests", Key="probe", Body=bytes(1 << 20))
-                except (BotoCoreError, ClientError):
+                except BotoCoreError, ClientError:
                     return False
                 return True
 

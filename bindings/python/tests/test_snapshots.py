@@ -31,7 +31,7 @@ class Blob(libraft.StateMachine):
         self.restore(reader)
 
 
-def saved_and_restored(open_node: OpenNode, save: Any, restore: Any) -> "tuple[Blob, Blob]":
+def saved_and_restored(open_node: OpenNode, save: Any, restore: Any) -> tuple[Blob, Blob]:
     first, second = Blob(), Blob()
     first.save, second.restore = save, restore
     with open_node() as node:
@@ -75,7 +75,7 @@ def test_a_wrapper_that_outlives_the_save_is_flushed(open_node: OpenNode) -> Non
     assert found == [b"the end"]
 
 
-def files_in(folder: Path) -> "dict[str, bytes | None]":
+def files_in(folder: Path) -> dict[str, bytes | None]:
     """The contents of all files. A folder has None."""
     return {
         str(path.relative_to(folder)): path.read_bytes() if path.is_file() else None

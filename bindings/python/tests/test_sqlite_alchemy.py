@@ -39,7 +39,7 @@ class User(Base):
     name: Mapped[str] = mapped_column(unique=True)
     photo: Mapped[bytes | None]
     joined: Mapped[str] = mapped_column(server_default=func.now())
-    orders: Mapped[list["Order"]] = relationship(cascade="all, delete-orphan")
+    orders: Mapped[list[Order]] = relationship(cascade="all, delete-orphan")
     tags: Mapped[list[Tag]] = relationship(secondary=LINKS)
 
 

@@ -5,6 +5,7 @@ import errno
 import io
 import sqlite3
 import struct
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -157,10 +158,15 @@ class Sum:
     value = finalize
 
 
+BY_KEYWORD = (lambda c: c.create_function("f", 1, func=shortage), "SELECT f(1)")
+
+
+@pytest.mark.filterwarnings("ignore:Passing keyword arguments")
 @pytest.mark.parametrize(
     ("register", "sql"),
     [
-        (lambda c: c.create_function("f", 1, func=shortage), "SELECT f(1)"),
+        *([BY_KEYWORD] if sys.version_info < (3, 15) else []),
+        (lambda c: c.create_function("f", 1, shortage), "SELECT f(1)"),
         (lambda c: c.create_aggregate("f", 1, Sum), "SELECT f(1)"),
         (lambda c: c.create_aggregate("f", 1, shortage), "SELECT f(1)"),
         (lambda c: c.create_window_function("f", 1, Sum), "SELECT f(1) OVER ()"),
@@ -188,7 +194,8 @@ class Comparison(io.BytesIO):
     is_comparison = True
 
     def close(self) -> None:
-        pass
+        self.written = self.getvalue()
+        super().close()
 
 
 def compared(machine: Machine) -> bytes:
@@ -197,7 +204,7 @@ def compared(machine: Machine) -> bytes:
         machine.save_snapshot(view, writer)  # type: ignore[arg-type]
     finally:
         machine.release_snapshot(view)
-    return writer.getvalue()
+    return writer.written
 
 
 @pytest.mark.parametrize("change", ["PRAGMA user_version = 1", "UPDATE child SET rowid = 7"])

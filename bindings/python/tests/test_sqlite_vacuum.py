@@ -64,12 +64,13 @@ def state(machine: Machine) -> Any:
 
     class Kept(io.BytesIO):
         def close(self) -> None:
-            pass
+            self.written = self.getvalue()
+            super().close()
 
     view, rows = machine.prepare_snapshot(), Kept()
     try:
         comparison.write_rows(view.connection, rows)  # type: ignore[arg-type]
-        return rows.getvalue(), view.connection.own("SELECT rowid, name FROM sqlite_master")
+        return rows.written, view.connection.own("SELECT rowid, name FROM sqlite_master")
     finally:
         machine.release_snapshot(view)
 

@@ -38,7 +38,7 @@ class Memory(libraft.Storage):
     def sync(self) -> None:
         self.before("sync")
 
-    def blocks(self) -> "set[str]":
+    def blocks(self) -> set[str]:
         """The names of the large objects: the state."""
         return {name for name, data in self.objects.items() if len(data) > 1 << 16}
 

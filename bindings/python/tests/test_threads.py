@@ -8,17 +8,15 @@ import sysconfig
 import threading
 import weakref
 from collections.abc import Callable
-from typing import TypeVar
 
 import libraft
 from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, wait_for
 
-T = TypeVar("T")
 THREADS = 4
 ROUNDS = 300 if sysconfig.get_config_var("Py_GIL_DISABLED") else 5
 
 
-def at_once(work: Callable[[], T]) -> list[T]:
+def at_once[T](work: Callable[[], T]) -> list[T]:
     barrier = threading.Barrier(THREADS, timeout=TIMEOUT_S)
 
     def run(_: int) -> T:
@@ -31,7 +29,7 @@ def at_once(work: Callable[[], T]) -> list[T]:
 
 def test_a_free_threaded_build_stays_without_the_global_lock(group: libraft.Group) -> None:
     group.propose(b"x").result()
-    has_lock = getattr(sys, "_is_gil_enabled", lambda: True)()
+    has_lock = sys._is_gil_enabled()
     assert has_lock == (not sysconfig.get_config_var("Py_GIL_DISABLED"))
 
 

@@ -33,7 +33,7 @@ def request(address: str, method: str, query: str = "", key: str = "") -> tuple[
                 return (
                     None if response.status == 503 else (response.status, response.read().decode())
                 )
-            except (ConnectionError, http.client.HTTPException):
+            except ConnectionError, http.client.HTTPException:
                 return None
 
     return wait_for(f"an answer to {method} {key}", attempt)

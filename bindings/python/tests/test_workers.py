@@ -43,7 +43,7 @@ class Load:
         self._threads = ThreadPoolExecutor(CLIENTS)
         self._clients = [self._threads.submit(self._run) for _ in range(CLIENTS)]
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Load:
         return self
 
     def __exit__(self, failure: object, *_: object) -> None:
@@ -58,7 +58,7 @@ class Load:
             connection.request("GET", f"/{key}")
             response = connection.getresponse()
             body = response.read()
-        except (ConnectionError, http.client.HTTPException):
+        except ConnectionError, http.client.HTTPException:
             return None
         finally:
             connection.close()

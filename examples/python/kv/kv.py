@@ -187,7 +187,7 @@ class Server:
 
         try:
             await asyncio.wait_for(applied(), DUMP_TIMEOUT_S)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise Refused("this process has not applied that index") from None
         parts = [b"dump %d %d\n" % (store.applied_index, len(store.items))]
         for key, value in sorted(store.items.items()):
@@ -258,7 +258,7 @@ class Server:
                         await writer.drain()
         except GoneError as gone:
             writer.write(f"error INVALID_ARGUMENT rejected final {gone}\n".encode())
-        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError):
+        except asyncio.IncompleteReadError, asyncio.LimitOverrunError, OSError:
             pass
         finally:
             writer.close()

@@ -19,8 +19,6 @@ A process that joins later starts without --member. Ask the leader to add it:
 
 The requests and answers are those of examples/c/sql.c, which explains them, and what keeps the
 databases equal. Do not mix processes of both in one cluster: this one makes other random numbers.
-
-This needs Python 3.11, as libraft.sqlite does.
 """
 
 import argparse

@@ -36,7 +36,7 @@ def say(sentence: str) -> None:
     print(f"{time.monotonic() - begun:7.2f} s  {sentence}", flush=True)
 
 
-def connect(*hosts: "Host", **options: str):
+def connect(*hosts: Host, **options: str):
     ports = ",".join(str(split_address(host.sql_address)[1]) for host in hosts)
     names = ",".join("127.0.0.1" for _ in hosts)
     login = {"user": "postgres", "password": PASSWORD}
@@ -121,7 +121,7 @@ class Writers:
         self._is_done = threading.Event()
         self._threads = [threading.Thread(target=self._run, daemon=True) for _ in range(WRITERS)]
 
-    def __enter__(self) -> "Writers":
+    def __enter__(self) -> Writers:
         for thread in self._threads:
             thread.start()
         return self

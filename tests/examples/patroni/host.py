@@ -21,7 +21,7 @@ PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
 
 
-def start(command: list[str]) -> "subprocess.Popen[bytes]":
+def start(command: list[str]) -> subprocess.Popen[bytes]:
     if os.geteuid() != 0:
         return subprocess.Popen(command)
     nobody = pwd.getpwnam("nobody")

@@ -137,7 +137,7 @@ def build(library: Path) -> None:
     for link, name in ((shared, "libraft.so"), (WORK / "raftctl", "raftctl")):
         link.unlink(missing_ok=True)
         link.symlink_to(library / name)
-    flags = ["-std=c++17", *os.environ.get("CXXFLAGS", "-O1").split(), *WARNINGS, f"-I{ROOT}/include"]
+    flags = ["-std=c++23", *os.environ.get("CXXFLAGS", "-O1").split(), *WARNINGS, f"-I{ROOT}/include"]
     for program, libraries in ((PROGRAM, ["-lrocksdb"]), (CLIENT, []), (FILES, ["-lrocksdb"])):
         source = ROOT / f"examples/cpp/{program.name}.cpp"
         subprocess.run(["g++", *flags, source, "-o", program, shared, f"-Wl,-rpath,{WORK}/lib", "-pthread", *libraries], check=True)

@@ -28,7 +28,7 @@ machines: weakref.WeakValueDictionary[tuple[int, int], object] = weakref.WeakVal
 # The numbers of the nodes whose callbacks an event loop runs.
 _nodes: weakref.WeakKeyDictionary[_Loop, set[int]] = weakref.WeakKeyDictionary()
 # Event loops hold their tasks only weakly.
-_tasks: "dict[asyncio.Task[object], Deferred]" = {}
+_tasks: dict[asyncio.Task[object], Deferred] = {}
 
 
 def run_here(node: int) -> bool:
@@ -211,7 +211,7 @@ class Deferred:
         self._has_begun = True
         return self._finish(await self._awaitable)
 
-    def _on_done(self, task: "asyncio.Task[object]") -> None:
+    def _on_done(self, task: asyncio.Task[object]) -> None:
         del _tasks[task]
         if self._stream is not None and self._stream._unfinished:
             # The answer waits for a read or a write that still runs, and an event loop must not.
@@ -219,7 +219,7 @@ class Deferred:
         else:
             self._send(task)
 
-    def _send(self, task: "asyncio.Task[object]") -> None:
+    def _send(self, task: asyncio.Task[object]) -> None:
         if task.cancelled():
             self._cancel()
         elif (error := task.exception()) is not None:

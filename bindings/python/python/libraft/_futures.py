@@ -6,17 +6,14 @@ import contextlib
 import contextvars
 import functools
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Generator
-from typing import Any, TypeVar
+from typing import Any
 
 from libraft._libraft import Future, submit
 from libraft._values import Duration
 from libraft._wakeup import mailbox_of, mailbox_of_thread, running_loop
 
-_T = TypeVar("_T")
-_Resource = TypeVar("_Resource", covariant=True)
 
-
-def await_or_cancel(future: Future[_T], waiter: asyncio.Future[_T]) -> Generator[Any, None, _T]:
+def await_or_cancel[T](future: Future[T], waiter: asyncio.Future[T]) -> Generator[Any, None, T]:
     try:
         return (yield from waiter)
     except asyncio.CancelledError:
@@ -26,7 +23,7 @@ def await_or_cancel(future: Future[_T], waiter: asyncio.Future[_T]) -> Generator
         del waiter  # its exception would refer to this frame, in a cycle
 
 
-def add_done_callback(future: Future[_T], callback: Callable[[Future[_T]], object]) -> None:
+def add_done_callback[T](future: Future[T], callback: Callable[[Future[T]], object]) -> None:
     loop = running_loop()
     if not future.done():
         in_context = functools.partial(contextvars.copy_context().run, callback, future)
@@ -37,8 +34,8 @@ def add_done_callback(future: Future[_T], callback: Callable[[Future[_T]], objec
         callback(future)
 
 
-def as_concurrent(future: Future[_T]) -> concurrent.futures.Future[_T]:
-    copy: concurrent.futures.Future[_T] = concurrent.futures.Future()
+def as_concurrent[T](future: Future[T]) -> concurrent.futures.Future[T]:
+    copy: concurrent.futures.Future[T] = concurrent.futures.Future()
     copy.set_running_or_notify_cancel()
 
     def complete() -> None:
@@ -71,14 +68,14 @@ async def acquire(form: type, name: str, timeout: Duration | None, *arguments: o
     return None if resource is None else keep(form(resource))
 
 
-class Opening(Coroutine[Any, Any, _Resource]):
+class Opening[Resource](Coroutine[Any, Any, Resource]):
     """A coroutine that can also be used in `async with`, which then releases its result."""
 
     def __init__(self, opening: Coroutine[Any, Any, Any]) -> None:
         self._opening = opening
         self._opened = contextlib.AsyncExitStack()
 
-    def __await__(self) -> Generator[Any, Any, _Resource]:
+    def __await__(self) -> Generator[Any, Any, Resource]:
         return self._opening.__await__()
 
     def send(self, value: Any, /) -> Any:
@@ -90,13 +87,14 @@ class Opening(Coroutine[Any, Any, _Resource]):
     def close(self) -> None:
         self._opening.close()
 
-    async def __aenter__(self) -> _Resource:
-        return await self._opened.enter_async_context(await self._opening)
+    async def __aenter__(self) -> Resource:
+        entered: Resource = await self._opened.enter_async_context(await self._opening)
+        return entered
 
     async def __aexit__(self, *exception: Any) -> None:
         await self._opened.__aexit__(*exception)
 
-    async def __aiter__(self: "Opening[AsyncIterable[_T]]") -> AsyncIterator[_T]:
+    async def __aiter__[T](self: Opening[AsyncIterable[T]]) -> AsyncIterator[T]:
         async with self as watch:
             async for event in watch:
                 yield event

@@ -10,7 +10,7 @@ import socket
 import time
 import weakref
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from libraft import _callbacks, _libraft
 from libraft import _log as _log  # the native half needs it even while the interpreter ends
@@ -21,9 +21,8 @@ from libraft.errors import Error
 from libraft.records import Code, Event, GroupEvent, QueryAnswer
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
+    from typing import Self
 
-_T = TypeVar("_T")
 
 # How long the program's callbacks may take when it ends.
 _GRACE_AT_EXIT_S = 3
@@ -310,13 +309,13 @@ class AsyncClientIdioms(_AnyClient):
             await self.close()
 
 
-class _Cursor(Handle, Generic[_T]):
+class _Cursor[T](Handle):
     """Waiting and taking are separate calls, so a wait that ends early loses no event."""
 
     _class: str
 
-    def _poll(self) -> _T | Future[None] | None:
-        event: _T | None = call(f"{self._class}.take", self)
+    def _poll(self) -> T | Future[None] | None:
+        event: T | None = call(f"{self._class}.take", self)
         if event is not None or call(f"{self._class}.has_ended", self):
             return event
         return submit(f"{self._class}.ready", None, self)
@@ -328,8 +327,8 @@ class _Cursor(Handle, Generic[_T]):
         call(f"{self._class}.close", self)
 
 
-class _BlockingCursor(_Cursor[_T]):
-    def next(self, timeout: Duration | None = None) -> _T | None:
+class _BlockingCursor[T](_Cursor[T]):
+    def next(self, timeout: Duration | None = None) -> T | None:
         """Blocks until there is an event and returns it. Returns None after the last one.
 
         Raises WaitTimeoutError after `timeout` seconds, which loses no event.
@@ -345,7 +344,7 @@ class _BlockingCursor(_Cursor[_T]):
     def __iter__(self) -> Self:
         return self
 
-    def __next__(self) -> _T:
+    def __next__(self) -> T:
         if (event := self.next()) is None:
             raise StopIteration
         return event
@@ -357,11 +356,11 @@ class _BlockingCursor(_Cursor[_T]):
         self._discard()
 
 
-class _AwaitedCursor(_Cursor[_T]):
+class _AwaitedCursor[T](_Cursor[T]):
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> _T:
+    async def __anext__(self) -> T:
         while isinstance(polled := self._poll(), Future):
             await polled
         if polled is None:

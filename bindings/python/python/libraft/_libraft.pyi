@@ -4,15 +4,13 @@ import concurrent.futures
 import os
 import socket
 from collections.abc import Callable, Generator, Iterable
-from typing import Any, Generic, TypeVar, final
+from typing import Any, Self, final
 
 from _typeshed import ReadableBuffer
-from typing_extensions import Self, disjoint_base
+from typing_extensions import disjoint_base
 
 from libraft._values import Duration
 from libraft.errors import Error
-
-_T = TypeVar("_T", covariant=True)
 
 DEFAULT: Any
 """As a `timeout`: the default of the call."""
@@ -63,10 +61,10 @@ class NativeGroup(Handle):
         """Makes a read linearizable: await this, then read your state."""
 
 @final
-class Future(Generic[_T]):
+class Future[T]:
     """The result of a call. Await it, or call `result` on a thread that may block."""
 
-    def result(self, timeout: Duration | None = None) -> _T:
+    def result(self, timeout: Duration | None = None) -> T:
         """Blocks for the result. After `timeout` it raises WaitTimeoutError; the call continues."""
     def exception(self, timeout: Duration | None = None) -> Error | None:
         """Blocks as `result` does, but returns the error, or None if the call succeeded."""
@@ -77,9 +75,9 @@ class Future(Generic[_T]):
     def add_done_callback(self, callback: Callable[[Self], object]) -> None:
         """Calls `callback` on the running event loop, or without one on a shared thread."""
     def remove_done_callback(self, callback: Callable[[Self], object]) -> int: ...
-    def as_concurrent(self) -> concurrent.futures.Future[_T]:
+    def as_concurrent(self) -> concurrent.futures.Future[T]:
         """A future with the same result, for `concurrent.futures.wait` and `as_completed`."""
-    def __await__(self) -> Generator[Any, None, _T]: ...
+    def __await__(self) -> Generator[Any, None, T]: ...
     @classmethod
     def __class_getitem__(cls, key: Any) -> Any: ...
     def _notify(self, mailbox: Mailbox, function: Callable[[], object], key: object) -> None: ...

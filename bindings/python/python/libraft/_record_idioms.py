@@ -1,5 +1,7 @@
 """The base classes of the generated records: what Python adds to their fields."""
 
+from __future__ import annotations
+
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -24,8 +26,9 @@ class TxnResultIdioms:
 class PageIdioms:
     __slots__ = ()
 
-    def __iter__(self: Any) -> "Iterator[Item]":
-        return iter(self.items)
+    def __iter__(self: Any) -> Iterator[Item]:
+        items: list[Item] = self.items
+        return iter(items)
 
     def __len__(self: Any) -> int:
         return len(self.items)

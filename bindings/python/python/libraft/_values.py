@@ -6,14 +6,14 @@ import inspect
 import re
 from collections.abc import Iterable, Mapping, Set
 from datetime import timedelta
-from typing import Any, TypeAlias
+from typing import Any
 
 from libraft import records
 from libraft._libraft import Handle, wrap_connector, wrap_storage
 from libraft.exceptions import ArgumentTypeError, UsageError
 from libraft.storage import DirectoryStorage, Storage
 
-Duration: TypeAlias = float | timedelta
+type Duration = float | timedelta
 """A length of time, as calls accept it. A number means seconds."""
 
 

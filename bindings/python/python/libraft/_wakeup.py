@@ -40,7 +40,7 @@ def mailbox_of(loop: asyncio.AbstractEventLoop) -> Mailbox:
         reader = functools.partial(_deliver_on_loop, mailbox)
         try:
             loop.add_reader(mailbox.fileno(), reader)
-        except (AttributeError, NotImplementedError):  # such as the default event loop of Windows
+        except AttributeError, NotImplementedError:  # such as the default event loop of Windows
             _Relay(loop, mailbox.fileno(), reader).start()
         _of_loops[loop] = mailbox
     return _of_loops[loop]

@@ -9,7 +9,7 @@ import os
 import socket
 from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from libraft import _idioms as idioms
 from libraft import records
@@ -19,7 +19,7 @@ from libraft._values import Duration
 from libraft.catalog import AnyMachine, GroupFactory
 from libraft.storage import Storage
 
-Data: TypeAlias = str | bytes | bytearray | memoryview
+type Data = str | bytes | bytearray | memoryview
 """A key or a value, as calls accept it. Text is stored as UTF-8."""
 
 

@@ -2,13 +2,13 @@
 
 import abc
 from collections.abc import Awaitable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from libraft.machine import ConcurrentStateMachine, StateMachine
 from libraft.records import CatalogGroup
 
-AnyMachine: TypeAlias = StateMachine | ConcurrentStateMachine[Any]
-Started: TypeAlias = AnyMachine | tuple[AnyMachine, Mapping[str, Any]]
+type AnyMachine = StateMachine | ConcurrentStateMachine[Any]
+type Started = AnyMachine | tuple[AnyMachine, Mapping[str, Any]]
 
 
 class GroupFactory(abc.ABC):

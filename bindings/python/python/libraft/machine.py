@@ -16,12 +16,9 @@ block the event loop.
 import abc
 from collections.abc import Awaitable, Iterable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from libraft._libraft import Entry
 from libraft.snapshot import SnapshotReader, SnapshotWriter
-
-Prepared = TypeVar("Prepared")
 
 
 @dataclass(frozen=True)
@@ -43,7 +40,7 @@ class _AnyStateMachine(abc.ABC):
     """The callbacks that all kinds have."""
 
     @abc.abstractmethod
-    def apply(self, entries: "list[Entry]") -> Results | Awaitable[Results]:
+    def apply(self, entries: list[Entry]) -> Results | Awaitable[Results]:
         """Applies entries in order, and returns a list with bytes, None or a Refusal for each.
 
         It may return None instead of the list if there are no results. It must be deterministic, so
@@ -86,7 +83,7 @@ class StateMachine(_AnyStateMachine):
         """Writes the state. Nothing is applied meanwhile."""
 
 
-class ConcurrentStateMachine(_AnyStateMachine, Generic[Prepared]):
+class ConcurrentStateMachine[Prepared](_AnyStateMachine):
     """A state in memory, which is saved while entries are applied."""
 
     concurrent_queries: bool = False
@@ -112,7 +109,7 @@ class ConcurrentStateMachine(_AnyStateMachine, Generic[Prepared]):
         """
 
 
-class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):
+class OnDiskStateMachine[Prepared](ConcurrentStateMachine[Prepared]):
     """A state on disk, which the program stores itself, with the index of the last entry in it.
 
     - Store the index of every entry, also of one that is refused or changes nothing.

@@ -4,6 +4,7 @@ Experimental: this interface may change in any release. Its entries and snapshot
 docs/guides/objects.md is the guide.
 """
 
+import annotationlib
 import contextlib
 import dataclasses
 import functools
@@ -14,7 +15,7 @@ import time
 import warnings
 from collections.abc import AsyncGenerator, Callable, Generator, Mapping, Sequence
 from contextvars import ContextVar
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
+from typing import Any, Concatenate, cast, overload
 
 from libraft import _plain
 from libraft._libraft import DEFAULT, Entry
@@ -26,12 +27,9 @@ from libraft.machine import Refusal, StateMachine
 from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 
-_P = ParamSpec("_P")
-_R = TypeVar("_R", covariant=True)
-_T = TypeVar("_T")
 _Key = str | bytes | None
 _Wait = Duration | None
-_Unbound = Callable[Concatenate[Any, _P], _R]
+type _Unbound[**P, R] = Callable[Concatenate[Any, P], R]
 
 # Another member may execute the same command without one of these.
 _LOCAL_ERRORS = (MemoryError, RecursionError, OSError, SystemError, ImportError, Warning, Error)
@@ -41,7 +39,7 @@ _MESSAGE_CHARACTERS_MAX = 4096
 _TRIAL_BYTES_MAX = 1 << 20
 _SNAPSHOT_ADVICE = "snapshots would fail. Use plain data, or write `save_snapshot` yourself"
 
-_context: "ContextVar[Context | None]" = ContextVar("libraft_context", default=None)
+_context: ContextVar[Context | None] = ContextVar("libraft_context", default=None)
 
 
 class CommandError(Exception):
@@ -82,38 +80,36 @@ def context() -> Context:
 
 
 @dataclasses.dataclass(frozen=True)
-class Method(Generic[_P, _R]):
+class Method[**P, R]:
     """A command or a query of a proxy. Calling it blocks until there is a result.
 
     Raises CommandError if the method has raised, RefusedError if it does not exist or take these
     arguments, ArgumentTypeError if they are not JSON, and the errors of `propose` or `query`.
     """
 
-    _mark: "_Mark"
+    _mark: _Mark
     _target: Any
     _ids: tuple[int, ...]  # the first argument of a client's calls; empty for a group
     _key: _Key = None
     _timeout: _Wait = DEFAULT
 
-    def __call__(self, /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
-        return cast(_R, _value_of(self._submit(args, kwargs).result()))
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        return cast(R, _value_of(self._submit(args, kwargs).result()))
 
-    async def aio(self, /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
+    async def aio(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         """The same call, for asyncio."""
-        return cast(_R, _value_of(await self._submit(args, kwargs)))
+        return cast(R, _value_of(await self._submit(args, kwargs)))
 
-    def options(
-        self, *, idempotency_key: _Key = None, timeout: _Wait = DEFAULT
-    ) -> "Method[_P, _R]":
+    def options(self, *, idempotency_key: _Key = None, timeout: _Wait = DEFAULT) -> Method[P, R]:
         """The same method with a timeout, or a key with which any process may repeat a command."""
         return dataclasses.replace(self, _key=idempotency_key, _timeout=timeout)
 
-    def watch(self, /, *args: _P.args, **kwargs: _P.kwargs) -> Generator[_R, None, None]:
+    def watch(self, /, *args: P.args, **kwargs: P.kwargs) -> Generator[R]:
         """Yields the result of a query, and then each one that differs. It may skip some."""
         with self._watch(args, kwargs) as answers:
             yield from map(_value_of, answers)
 
-    async def awatch(self, /, *args: _P.args, **kwargs: _P.kwargs) -> AsyncGenerator[_R, None]:
+    async def awatch(self, /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[R]:
         """The same as `watch`, for `async for`."""
         async with self._watch(args, kwargs) as answers:
             async for answer in answers:
@@ -182,9 +178,9 @@ def _key(name: str) -> str:
 
 
 @overload
-def command(method: _Unbound[_P, _R], /) -> Method[_P, _R]: ...
+def command[**P, R](method: _Unbound[P, R], /) -> Method[P, R]: ...
 @overload
-def command(*, machine_version: int) -> Callable[[_Unbound[_P, _R]], Method[_P, _R]]: ...
+def command[**P, R](*, machine_version: int) -> Callable[[_Unbound[P, R]], Method[P, R]]: ...
 def command(method: Any = None, /, *, machine_version: int = 0) -> Any:
     """Marks a method that changes the object. Every member runs it, so it must be deterministic.
 
@@ -194,9 +190,9 @@ def command(method: Any = None, /, *, machine_version: int = 0) -> Any:
     return mark if method is None else mark(method)
 
 
-def query(method: _Unbound[_P, _R], /) -> Method[_P, _R]:
+def query[**P, R](method: _Unbound[P, R], /) -> Method[P, R]:
     """Marks a method that changes nothing. One member runs it, after all completed commands."""
-    return cast(Method[_P, _R], _mark(method, is_command=False, version=0))
+    return cast(Method[P, R], _mark(method, is_command=False, version=0))
 
 
 def _mark(method: Any, *, is_command: bool, version: int) -> Any:
@@ -212,7 +208,8 @@ def _marks_of(cls: type) -> dict[str, _Mark]:
     marks: dict[str, _Mark] = {}
     for name, value in (item for base in cls.__mro__[::-1] for item in vars(base).items()):
         if inspect.isfunction(value) and (marked := vars(value).get("_libraft_mark")):
-            signature = inspect.signature(getattr(cls, name).__get__(cls))
+            method = getattr(cls, name).__get__(cls)
+            signature = inspect.signature(method, annotation_format=annotationlib.Format.FORWARDREF)
             mark = _Mark(name, marked[0], marked[1], signature)
             if name.startswith("_") or marks.get(_key(name), mark).name != name:
                 raise invalid(f"{name} must be public, and differ by more than case and `_`")
@@ -324,7 +321,7 @@ class ObjectStateMachine(StateMachine):
 def _decode(data: bytes, *, is_command: bool) -> dict[str, Any] | None:
     try:
         call = {"args": [], "kwargs": {}} | _plain.from_json(data)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     if [type(call.get(name)) for name in ("method", "args", "kwargs")] != [str, list, dict]:
         return None
@@ -332,15 +329,15 @@ def _decode(data: bytes, *, is_command: bool) -> dict[str, Any] | None:
     return call if all(type(one) is int and 0 <= one < 1 << 53 for one in numbers) else None
 
 
-def proxy(cls: type[_T], target: Group | Client | AsyncClient, group_id: int = 1) -> _T:
+def proxy[T](cls: type[T], target: Group | Client | AsyncClient, group_id: int = 1) -> T:
     """Experimental: gives the marked methods of `cls` for a group here, or one of a client."""
     ids = () if isinstance(target, Group) else (group_id,)
     target = AsyncClient(target) if isinstance(target, Client) else target
     methods: Any = {mark.name: Method(mark, target, ids) for mark in _marks_of(cls).values()}
-    return cast(_T, type(f"{cls.__name__}Proxy", (), {"__slots__": (), **methods})())
+    return cast(T, type(f"{cls.__name__}Proxy", (), {"__slots__": (), **methods})())
 
 
-class Replicated(Generic[_T]):
+class Replicated[T]:
     """A member or a client of a replicated object. `with` and `async with` give its `proxy`."""
 
     node: Node
@@ -350,7 +347,7 @@ class Replicated(Generic[_T]):
     client: Client
     """Only a client has it."""
 
-    def __init__(self, proxy: _T, owner: Node | AsyncClient, **parts: object) -> None:
+    def __init__(self, proxy: T, owner: Node | AsyncClient, **parts: object) -> None:
         self.proxy = proxy
         """The marked methods, with their types. They are attributes of this object too."""
         self._owner = owner
@@ -363,21 +360,21 @@ class Replicated(Generic[_T]):
         """Closes the node or the client."""
         self.__exit__(None)
 
-    def __enter__(self) -> _T:
+    def __enter__(self) -> T:
         return self.proxy
 
     def __exit__(self, *raised: Any) -> None:
         (self.node if isinstance(self._owner, Node) else self.client).__exit__(*raised)
 
-    async def __aenter__(self) -> _T:
+    async def __aenter__(self) -> T:
         return self.proxy
 
     async def __aexit__(self, *raised: Any) -> None:
         await self._owner.__aexit__(*raised)
 
 
-def replicate(
-    instance: _T,
+def replicate[T](
+    instance: T,
     *,
     cluster: str,
     node_id: int,
@@ -385,7 +382,7 @@ def replicate(
     members: Mapping[int, str] | None = None,
     group_id: int = 1,
     **options: Any,
-) -> Replicated[_T]:
+) -> Replicated[T]:
     """Experimental: opens a node that replicates a new object. From now on, use only its proxy.
 
     Blocks while the log is recovered, but not until there is a leader. The arguments are those of
@@ -409,15 +406,15 @@ def replicate(
     return Replicated(proxy(type(instance), group), node, node=node, group=group)
 
 
-def connect(
-    cls: type[_T],
+def connect[T](
+    cls: type[T],
     addresses: Sequence[str] | None = None,
     client_key: str | None = None,
     *,
     directory: str | os.PathLike[str] | None = None,
     group_id: int = 1,
     timeout: _Wait = 10.0,
-) -> Replicated[_T]:
+) -> Replicated[T]:
     """Experimental: reaches an object of either language, and blocks until a node has answered.
 
     Give `addresses` as to `Client.connect`, or a `directory` as to `Client.attach`. Only the marks

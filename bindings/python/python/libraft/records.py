@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from libraft.errors import Error
 
 
-class ProblemKind(str, enum.Enum):
+class ProblemKind(enum.StrEnum):
     """What a node has observed. Each kind has a section in `docs/problems.md`."""
 
     UNKNOWN = "unknown"
@@ -150,10 +150,8 @@ class ProblemKind(str, enum.Enum):
     LOCKS_WITHHELD = "locks_withheld"
     """The store grants no locks yet, since it was restored, recovered or started empty."""
 
-    __str__ = str.__str__
 
-
-class Severity(str, enum.Enum):
+class Severity(enum.StrEnum):
     """How a problem affects its node. A node with any problem is not healthy."""
 
     WARNING = "warning"
@@ -161,10 +159,8 @@ class Severity(str, enum.Enum):
     UNREADY = "unready"
     """The node is not ready: it cannot serve, or cannot take the place of another node."""
 
-    __str__ = str.__str__
 
-
-class Role(str, enum.Enum):
+class Role(enum.StrEnum):
     """The role of a replica in its group."""
 
     FORMING = "forming"
@@ -182,10 +178,8 @@ class Role(str, enum.Enum):
     STOPPED = "stopped"
     """Stopped: by the program, by a failure, or because it was removed from the group."""
 
-    __str__ = str.__str__
 
-
-class MemberRole(str, enum.Enum):
+class MemberRole(enum.StrEnum):
     """Whether a member votes."""
 
     VOTER = "voter"
@@ -196,8 +190,6 @@ class MemberRole(str, enum.Enum):
     """Still votes. The membership change in progress demotes or removes it."""
     WITNESS = "witness"
     """Experimental: votes and keeps the log, but has no state machine. See `witness`."""
-
-    __str__ = str.__str__
 
 
 class Code(enum.IntEnum):
@@ -382,7 +374,7 @@ class Code(enum.IntEnum):
     """
 
 
-class GroupEventKind(str, enum.Enum):
+class GroupEventKind(enum.StrEnum):
     """Something that happened to a group on this node."""
 
     ROLE = "role"
@@ -438,8 +430,6 @@ class GroupEventKind(str, enum.Enum):
     `term`.
     """
 
-    __str__ = str.__str__
-
 
 @dataclass(frozen=True)
 class GroupEvent:
@@ -467,7 +457,7 @@ class GroupEvent:
     """The cause. The log of the process has the message."""
 
 
-class EventKind(str, enum.Enum):
+class EventKind(enum.StrEnum):
     """Whether a key was put or deleted."""
 
     PUT = "put"
@@ -475,10 +465,8 @@ class EventKind(str, enum.Enum):
     DELETE = "delete"
     """The key was deleted, by a transaction or by the end of its lease."""
 
-    __str__ = str.__str__
 
-
-class Outcome(str, enum.Enum):
+class Outcome(enum.StrEnum):
     """Whether a call had an effect."""
 
     APPLIED = "applied"
@@ -489,8 +477,6 @@ class Outcome(str, enum.Enum):
     """The call may have taken effect, or may still do so. Check the state machine before you
     retry.
     """
-
-    __str__ = str.__str__
 
 
 @dataclass(frozen=True)

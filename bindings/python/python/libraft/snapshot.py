@@ -7,17 +7,12 @@ import io
 import os
 import sys
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Buffer, Callable, Coroutine
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 from libraft._libraft import NativeReader, NativeWriter
 from libraft._values import invalid
-
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer, WriteableBuffer
-
-_Result = TypeVar("_Result")
 
 
 class _Stream(io.RawIOBase):
@@ -45,12 +40,12 @@ class _Stream(io.RawIOBase):
         )
         raise invalid(self._problem)
 
-    def _awaitable(
-        self, name: str, blocking: Callable[[], _Result]
-    ) -> Coroutine[Any, Any, _Result]:
+    def _awaitable[Result](
+        self, name: str, blocking: Callable[[], Result]
+    ) -> Coroutine[Any, Any, Result]:
         """Not a coroutine itself: the call must count even if it is never awaited."""
 
-        async def call() -> _Result:
+        async def call() -> Result:
             result = await asyncio.wrap_future(_on_thread(blocking))
             self._unfinished = None
             return result
@@ -82,12 +77,12 @@ class SnapshotWriter(_Stream):
         self._is_wrapped = True  # the wrappers of `io` ask this first
         return True
 
-    def write(self, data: "ReadableBuffer", /) -> int:
+    def write(self, data: Buffer, /) -> int:
         """Writes all of `data`, and returns its length in bytes."""
         self._admit("write")
         return self._native.write(data)
 
-    def awrite(self, data: "ReadableBuffer", /) -> Coroutine[Any, Any, int]:
+    def awrite(self, data: Buffer, /) -> Coroutine[Any, Any, int]:
         """Like `write`, but the event loop continues while it waits for the disk or the network.
 
         Await it before the next call, and before the callback returns. Otherwise the save fails,
@@ -124,7 +119,7 @@ class SnapshotWriter(_Stream):
         """
         return self._native.cancelled()
 
-    def write_folder(self, path: "str | os.PathLike[str]") -> None:
+    def write_folder(self, path: str | os.PathLike[str]) -> None:
         """Writes all files and folders in the folder `path`, such as the checkpoint of a database.
 
         Nothing in the folder may change meanwhile. Owners, permissions and times are not written.
@@ -135,7 +130,7 @@ class SnapshotWriter(_Stream):
         self._admit("write_folder")
         self._native.write_folder(path)
 
-    def awrite_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
+    def awrite_folder(self, path: str | os.PathLike[str]) -> Coroutine[Any, Any, None]:
         """Like `write_folder`, but awaitable. The rules of `awrite` apply."""
         return self._awaitable("awrite_folder", lambda: self._native.write_folder(path))
 
@@ -200,7 +195,7 @@ class SnapshotReader(_Stream):
         """True."""
         return True
 
-    def readinto(self, buffer: "WriteableBuffer", /) -> int:
+    def readinto(self, buffer: Buffer, /) -> int:
         """Fills `buffer`, and returns the number of bytes read, which is smaller at the end."""
         self._admit("read")
         with memoryview(buffer) as view, view.cast("B") as target:
@@ -227,7 +222,7 @@ class SnapshotReader(_Stream):
         size = sys.maxsize if size < 0 else size
         return self._awaitable("aread", lambda: self._native.read(size))
 
-    def read_folder(self, path: "str | os.PathLike[str]") -> None:
+    def read_folder(self, path: str | os.PathLike[str]) -> None:
         """Creates the folder `path` with what `write_folder` wrote. It is durable on return.
 
         The folder must be empty, or not exist yet. After an error, delete what is in it. Do not
@@ -241,18 +236,18 @@ class SnapshotReader(_Stream):
         self._admit("read_folder")
         self._native.read_folder(path)
 
-    def aread_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
+    def aread_folder(self, path: str | os.PathLike[str]) -> Coroutine[Any, Any, None]:
         """Like `read_folder`, but awaitable. The rules of `aread` apply."""
         return self._awaitable("aread_folder", lambda: self._native.read_folder(path))
 
 
-def _on_thread(blocking: Callable[[], _Result]) -> "concurrent.futures.Future[_Result]":
+def _on_thread[Result](blocking: Callable[[], Result]) -> concurrent.futures.Future[Result]:
     """Runs a call on a thread of its own.
 
     In the event loop's executor, slow receivers could occupy all threads. And the interpreter would
     wait for them at exit, before the nodes are closed.
     """
-    future: concurrent.futures.Future[_Result] = concurrent.futures.Future()
+    future: concurrent.futures.Future[Result] = concurrent.futures.Future()
 
     def run() -> None:
         if future.set_running_or_notify_cancel():

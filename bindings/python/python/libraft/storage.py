@@ -68,7 +68,7 @@ class DirectoryStorage(Storage):
     Leaves 32 MiB of the disk free.
     """
 
-    def __init__(self, path: "str | os.PathLike[str]") -> None:
+    def __init__(self, path: str | os.PathLike[str]) -> None:
         call("Storage.open_directory", os.fspath(path) or ".")  # abspath would hide a scheme
         self._path = os.path.abspath(path)
         self._handles: dict[int, Handle] = {}

@@ -105,7 +105,7 @@ class Libraft(dcs.AbstractDCS):
             leader = dcs.Leader(leader.mod_revision, leader.lease, member)
         try:
             failsafe = json.loads(texts[self._FAILSAFE])
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             failsafe = None
         return dcs.Cluster(
             initialize=texts.get(self._INITIALIZE),

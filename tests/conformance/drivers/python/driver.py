@@ -13,7 +13,7 @@ import os
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import ledger
 import libraft
@@ -22,7 +22,6 @@ import stores
 from words import Arguments, addresses, number, numbers, seconds, text, to_hex, unhex
 
 LINE_BYTES_MAX = 1 << 27
-T = TypeVar("T")
 
 
 class Group:
@@ -70,7 +69,7 @@ def describe(error: libraft.Error) -> str:
     )
 
 
-def words_of(name: str, error: "libraft.Error | None") -> str:
+def words_of(name: str, error: libraft.Error | None) -> str:
     if error is None:
         return f"{name}_code=OK {name}=-"
     return f"{name}_code={error.code.name} {name}={to_hex(error.message)}"
@@ -87,7 +86,7 @@ def group_of(arguments: Arguments) -> Group:
     return node_of(arguments).groups[number(arguments, "group")]
 
 
-async def waited(future: "libraft.Future[T]", arguments: Arguments) -> T:
+async def waited[T](future: libraft.Future[T], arguments: Arguments) -> T:
     """Awaits a call, or waits for it in the blocking form, on a thread that may block."""
     if arguments.get("form") == "blocking":
         return await asyncio.to_thread(future.result)

@@ -29,7 +29,7 @@ class Run:
         self.count = 0
         self.machine: Machine = Memory()
 
-    def open(self, machine: "Machine | None" = None) -> "Run":
+    def open(self, machine: Machine | None = None) -> Run:
         if machine is not None:
             self.machine = machine
         self.node = libraft.Node.open(
@@ -43,7 +43,7 @@ class Run:
         self.group = self.node.start_group(1, self.machine, initial_members=members)
         return self
 
-    def ready(self) -> "Run":
+    def ready(self) -> Run:
         self.group.wait_ready(TIMEOUT_S).result()
         return self
 
@@ -55,7 +55,7 @@ class Run:
         for _ in range(times):
             acknowledged(self.group.propose(self.next()).result(TIMEOUT_S))
 
-    def keep_in_flight(self, times: "int | None") -> None:
+    def keep_in_flight(self, times: int | None) -> None:
         """Keeps proposals in flight until this many are acknowledged; forever if it is None."""
         waiting = [self.group.propose(self.next()) for _ in range(IN_FLIGHT)]
         done = 0

@@ -54,7 +54,7 @@ class Ledger:
         return b"".join(parts)
 
     @classmethod
-    def load(cls, data: bytes) -> "Ledger":
+    def load(cls, data: bytes) -> Ledger:
         ledger = cls()
         if data[:8] != MAGIC:
             raise ValueError("this is not a ledger")
@@ -80,7 +80,7 @@ class Ledger:
 class Behaviour:
     """The replicated state, and the behaviour that the suite has asked for."""
 
-    def __init__(self, fail: str = "none", folder: "Path | None" = None) -> None:
+    def __init__(self, fail: str = "none", folder: Path | None = None) -> None:
         self.ledger = Ledger()
         self.folder = folder
         self.lock = threading.Lock()
@@ -122,7 +122,7 @@ class Behaviour:
             results[0] = 5  # type: ignore[call-overload]
         return results
 
-    def query(self, data: bytes) -> "bytes | None":
+    def query(self, data: bytes) -> bytes | None:
         self.enter("query")
         with self.lock:
             return self.ledger.values.get(data)

@@ -13,7 +13,7 @@ def text(word: str) -> str:
     return unhex(word).decode()
 
 
-def to_hex(value: "bytes | str") -> str:
+def to_hex(value: bytes | str) -> str:
     data = value.encode() if isinstance(value, str) else value
     return data.hex() or "-"
 

@@ -3,9 +3,9 @@
 use libraft_generate::model::{Call, Class, Field, Interface, Part, Struct, Type, Value};
 use libraft_generate::text::{sentences, wrap_hanging};
 
+use crate::syntax::{INDENT, Python, WIDTH};
 use crate::syntax::{argument_type, bracketed, docstring, idioms_of, result_type};
-use crate::syntax::{Python, INDENT, WIDTH};
-use crate::{records, Definition};
+use crate::{Definition, records};
 
 pub const HEAD: &str = r#"# mypy: disable-error-code="no-any-return"
 """The classes and functions that call the library."""
@@ -16,7 +16,7 @@ import os
 import socket
 from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from libraft import _idioms as idioms
 from libraft import records
@@ -26,7 +26,7 @@ from libraft._values import Duration
 from libraft.catalog import AnyMachine, GroupFactory
 from libraft.storage import Storage
 
-Data: TypeAlias = str | bytes | bytearray | memoryview
+type Data = str | bytes | bytearray | memoryview
 """A key or a value, as calls accept it. Text is stored as UTF-8."""
 "#;
 
@@ -39,8 +39,7 @@ const START_GROUP_TEXT: &str = "Starts a group on this node, or resumes the one 
     directory.\n\nReturns at once. Later failures, such as that of `open`, are raised by the calls \
     of the group. If callbacks of `machine` are coroutines, call this from a coroutine: they run \
     on its event loop.";
-const START_CATALOG_TEXT: &str =
-    "Experimental: this may change in any release. Starts the catalog \
+const START_CATALOG_TEXT: &str = "Experimental: this may change in any release. Starts the catalog \
     on this node, and from then on the groups that it gives this node.\n\nReturns at once. The \
     options are those of the catalog's own group. If callbacks of `factory` or of its state \
     machines are coroutines, call this from a coroutine.";

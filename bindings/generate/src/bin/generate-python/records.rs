@@ -3,8 +3,8 @@
 use libraft_generate::model::{Enum, Field, Interface, Part, Struct, Type};
 use libraft_generate::text::{constant_case, exception_text, snake_case};
 
-use crate::syntax::{docstring, idioms_of, result_type, Python, INDENT, UNTAGGED};
 use crate::Definition;
+use crate::syntax::{INDENT, Python, UNTAGGED, docstring, idioms_of, result_type};
 
 pub const HEAD: &str = r#""""What calls return: enums and dataclasses."""
 
@@ -43,10 +43,7 @@ pub fn definitions(interface: &Interface, idioms: &str) -> Vec<Definition> {
 /// Except for codes the values are strings, which programs can print, compare and write to JSON.
 fn enumeration(of: &Enum) -> Definition {
     let name = of.name.clone() + if of.has_fields() { "Kind" } else { "" };
-    let (bases, end) = match name.as_str() {
-        "Code" => ("enum.IntEnum", ""),
-        _ => ("str, enum.Enum", "\n    __str__ = str.__str__\n"),
-    };
+    let bases = if name == "Code" { "enum.IntEnum" } else { "enum.StrEnum" };
     let mut source = class(&format!("{name}({bases})"), &of.text.spelled(&Python)) + "\n";
     for variant in &of.variants {
         let value = match name.as_str() {
@@ -60,7 +57,7 @@ fn enumeration(of: &Enum) -> Definition {
         }
         source += &member(&format!("{} = {value}", constant_case(&variant.name)), &text);
     }
-    Definition { name, part: of.part, source: source + end }
+    Definition { name, part: of.part, source }
 }
 
 /// One dataclass with the fields of all variants.

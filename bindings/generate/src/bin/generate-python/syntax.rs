@@ -1,7 +1,7 @@
 //! Docstrings, lists and annotations, as `ruff format` leaves them.
 
 use libraft_generate::model::Type;
-use libraft_generate::text::{constant_case, wrap, Spelling};
+use libraft_generate::text::{Spelling, constant_case, wrap};
 
 /// The maximum length of a line, as in `pyproject.toml`.
 pub const WIDTH: usize = 100;

@@ -16,14 +16,6 @@ Other processes use a DatabaseClient. docs/guides/sqlite.md has the guarantees a
 Experimental: this interface may change in any release. Its files and entries stay readable.
 """
 
-import sys
-
-if sys.version_info < (3, 11):
-    raise ImportError(
-        "libraft.sqlite needs Python 3.11 or newer: older versions hide SQLite's error codes, "
-        "which distinguish a failed command from a failed disk"
-    )
-
 from libraft.objects import CommandError
 from libraft.sqlite.database import AnyDatabase, Database, DatabaseClient
 from libraft.sqlite.encoding import decode_result, encode_command

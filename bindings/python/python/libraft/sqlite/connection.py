@@ -23,7 +23,7 @@ _LIMITS = [value for name, value in vars(sqlite3).items() if name.startswith("SQ
 def _setting(name: str, callback: str | None = None, position: int = 0) -> Any:
     """A method that changes the connection. `callback` is its parameter at `position`."""
 
-    def call(connection: "Connection", *arguments: Any, **options: Any) -> Any:
+    def call(connection: Connection, *arguments: Any, **options: Any) -> Any:
         if not connection._is_configuring:
             raise sqlite3.ProgrammingError(f"call {name} in `configure`: it outlasts a transaction")
         values = list(arguments)
@@ -379,7 +379,7 @@ class Connection(sqlite3.Connection):
     def executescript(self, sql_script: str, /) -> Any:
         return self._cursor().executescript(sql_script)
 
-    def __enter__(self) -> "Connection":
+    def __enter__(self) -> Connection:
         """`with connection:` is a savepoint: an exception undoes the block."""
         self.execute("SAVEPOINT libraft_block")
         return self

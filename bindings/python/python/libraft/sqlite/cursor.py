@@ -64,7 +64,7 @@ class Cursor(sqlite3.Cursor):
     """The connection's `writes` when the statement began."""
 
     @_guarded
-    def execute(self, sql: str, parameters: Any = (), /) -> "Cursor":
+    def execute(self, sql: str, parameters: Any = (), /) -> Cursor:
         code = self._run(super().execute, sql, parameters)
         if self.description and _RETURNING.search(code):
             # No savepoint can begin or end while a write is unfinished. SQLite has all of these
@@ -77,7 +77,7 @@ class Cursor(sqlite3.Cursor):
         return self
 
     @_guarded
-    def executemany(self, sql: str, parameters: Any, /) -> "Cursor":
+    def executemany(self, sql: str, parameters: Any, /) -> Cursor:
         if self.connection.alchemy is not None:
             parameters = alchemy.in_common_order(parameters)
         self._run(super().executemany, sql, self._counted(parameters))
@@ -106,7 +106,7 @@ class Cursor(sqlite3.Cursor):
             connection.writes += 1
         return str(code)
 
-    def executescript(self, sql_script: str, /) -> "Cursor":
+    def executescript(self, sql_script: str, /) -> Cursor:
         """Unlike the method of `sqlite3`, this does not commit first."""
         statement = ""
         for piece in sql_script.split(";"):

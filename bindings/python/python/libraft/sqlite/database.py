@@ -104,14 +104,14 @@ class AnyDatabase(abc.ABC):
         """Like `query`, but awaitable."""
         return await steps.arun(self._query(sql, parameters, deadline_after(timeout)))
 
-    def watch(self, sql: str, parameters: Parameters = ()) -> Generator[Rows, None, None]:
+    def watch(self, sql: str, parameters: Parameters = ()) -> Generator[Rows]:
         """Yields the rows of a `query` at once, and again when they differ. It may skip states."""
         refuse_in_execute()
         with self._watch(queries.encode(sql, parameters)) as answers:
             for answer in answers:
                 yield queries.decode_rows(answer.value)
 
-    async def awatch(self, sql: str, parameters: Parameters = ()) -> AsyncGenerator[Rows, None]:
+    async def awatch(self, sql: str, parameters: Parameters = ()) -> AsyncGenerator[Rows]:
         """Like `watch`, for `async for`."""
         refuse_in_execute()
         async with self._watch(queries.encode(sql, parameters)) as answers:

@@ -46,12 +46,12 @@ class Position(NamedTuple):
         return f"{uuid.UUID(bytes=self.formation)}/{self.log_index}"
 
     @classmethod
-    def parse(cls, mark: str) -> "Position":
+    def parse(cls, mark: str) -> Position:
         try:
             formation, index = mark.split("/")
             if 0 <= int(index) < 1 << 63:
                 return cls(uuid.UUID(formation).bytes, int(index))
-        except (AttributeError, TypeError, ValueError):
+        except AttributeError, TypeError, ValueError:
             pass
         raise invalid(f"`since` is {mark!r}, but must be a text that Database.mark has returned")
 
@@ -77,7 +77,7 @@ class Proposal(NamedTuple):
         return header + self.key + self.command
 
     @classmethod
-    def decode(cls, data: bytes) -> "Proposal | None":
+    def decode(cls, data: bytes) -> Proposal | None:
         """Returns None for bytes that are no proposal. Never raises: a client may send any."""
         if len(data) < _HEADER.size:
             return None
@@ -111,7 +111,7 @@ class Basis(NamedTuple):
         return _BASIS.pack(*self)
 
     @classmethod
-    def decode(cls, data: bytes) -> "Basis":
+    def decode(cls, data: bytes) -> Basis:
         if len(data) != _BASIS.size:
             raise invalid("the group does not answer as a SqliteStateMachine: check its id")
         return cls(*_BASIS.unpack(data))

@@ -457,7 +457,7 @@ class _Descriptor:
     """
 
     _lock = threading.Lock()
-    _by_inode: ClassVar[dict[tuple[int, int], "_Descriptor"]] = {}
+    _by_inode: ClassVar[dict[tuple[int, int], _Descriptor]] = {}
 
     def __init__(self, path: Path) -> None:
         self.number = os.open(path, os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0), 0o666)
@@ -467,7 +467,7 @@ class _Descriptor:
         self._by_inode[self._inode] = self
 
     @classmethod
-    def of(cls, path: Path) -> "_Descriptor":
+    def of(cls, path: Path) -> _Descriptor:
         with cls._lock:
             known = cls._by_inode.get(_inode(path.stat())) if path.exists() else None
             descriptor = known or cls(path)

@@ -64,8 +64,8 @@ class Functions:
         modifiers = [one for one in modifiers if _as_word(one) not in ("localtime", "utc")]
         values = [*arguments[:place], *time, *modifiers]
         marks = ", ".join("?" * len(values))
-        result: str | float | None
-        [result] = self._original.execute(f"SELECT {name}({marks})", values).fetchone()
+        row = self._original.execute(f"SELECT {name}({marks})", values).fetchone()
+        result: str | float | None = row[0]
         return result
 
     def _randomblob(self, argument: object) -> bytes:

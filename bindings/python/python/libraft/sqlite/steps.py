@@ -5,7 +5,7 @@ import contextlib
 import math
 import time
 from collections.abc import Callable, Generator
-from typing import Any, TypeVar
+from typing import Any
 
 from libraft._libraft import Future, check_may_block
 from libraft._values import Duration, seconds
@@ -14,9 +14,8 @@ from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, Unavailab
 from libraft.records import Code, Outcome
 from libraft.sqlite.machine import refuse_in_execute
 
-_T = TypeVar("_T")
 # A call yields what it waits for: a future or None, and the longest wait in seconds.
-Steps = Generator[tuple[Future[Any] | None, float], None, _T]
+type Steps[T] = Generator[tuple[Future[Any] | None, float], None, T]
 
 _RETRY_PAUSE_S = 0.05
 
@@ -31,18 +30,18 @@ def deadline_after(timeout: Duration | None) -> float:
     return time.monotonic() + timeout
 
 
-def wait(future: Future[_T], deadline: float, *, has_effect: bool) -> Steps[_T]:
+def wait[T](future: Future[T], deadline: float, *, has_effect: bool) -> Steps[T]:
     yield future, max(0.0, deadline - time.monotonic())
     if future.done():
         return future.result()
     raise _timeout(has_effect)
 
 
-def read(call: Callable[[], Future[_T]], deadline: float) -> Steps[_T]:
+def read[T](call: Callable[[], Future[T]], deadline: float) -> Steps[T]:
     return retry(lambda: wait(call(), deadline, has_effect=False), deadline, is_idempotent=True)
 
 
-def retry(attempt: Callable[[], Steps[_T]], deadline: float, *, is_idempotent: bool) -> Steps[_T]:
+def retry[T](attempt: Callable[[], Steps[T]], deadline: float, *, is_idempotent: bool) -> Steps[T]:
     # After one unknown outcome, a later rejection does not mean that the call had no effect.
     is_unknown = False
     while True:
@@ -70,7 +69,7 @@ def _unknown(message: str, code: Code) -> Error:
     return OutcomeUnknownError(message, code=code, outcome=Outcome.UNKNOWN)
 
 
-def run(steps: Steps[_T]) -> _T:
+def run[T](steps: Steps[T]) -> T:
     try:
         check_may_block()  # before the first step, so that a refusal has no effect
     except UsageError as error:
@@ -83,7 +82,7 @@ def run(steps: Steps[_T]) -> _T:
         try:
             future, wait_s = next(steps)
         except StopIteration as end:
-            result: _T = end.value
+            result: T = end.value
             return result
         if future is None:
             time.sleep(wait_s)
@@ -92,13 +91,13 @@ def run(steps: Steps[_T]) -> _T:
                 future.exception(wait_s)
 
 
-async def arun(steps: Steps[_T]) -> _T:
+async def arun[T](steps: Steps[T]) -> T:
     refuse_in_execute()
     while True:
         try:
             future, wait_s = next(steps)
         except StopIteration as end:
-            result: _T = end.value
+            result: T = end.value
             return result
         if future is None:
             await asyncio.sleep(wait_s)

@@ -4,15 +4,13 @@ import asyncio
 import contextlib
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, overload
 
 from libraft._values import invalid
 from libraft.testing.cluster import Cluster, ClusterNode
 
-_T = TypeVar("_T")
 
-
-class AsyncCluster(Generic[_T]):
+class AsyncCluster[T]:
     """A `Cluster` whose methods are awaited. It takes the same arguments, and runs in `async with`.
 
     `start` and the cleanups of `on_stop` run on the event loop, and may be coroutines. So the
@@ -20,15 +18,15 @@ class AsyncCluster(Generic[_T]):
     """
 
     @overload
-    def __init__(self, start: Callable[[ClusterNode], Awaitable[_T]], **options: Any) -> None: ...
+    def __init__(self, start: Callable[[ClusterNode], Awaitable[T]], **options: Any) -> None: ...
     @overload
-    def __init__(self, start: Callable[[ClusterNode], _T], **options: Any) -> None: ...
+    def __init__(self, start: Callable[[ClusterNode], T], **options: Any) -> None: ...
     def __init__(self, start: Callable[[ClusterNode], Any], **options: Any) -> None:
         self._start = start
         self._options = options
-        self._opened: Cluster[_T] | None = None
+        self._opened: Cluster[T] | None = None
 
-    async def __aenter__(self) -> "AsyncCluster[_T]":
+    async def __aenter__(self) -> AsyncCluster[T]:
         loop = asyncio.get_running_loop()
         opening = asyncio.ensure_future(
             asyncio.to_thread(_ClusterOfLoop, loop, self._start, self._options)
@@ -45,7 +43,7 @@ class AsyncCluster(Generic[_T]):
     async def __aexit__(self, *_: object) -> None:
         await asyncio.to_thread(self._cluster.close)
 
-    def __getitem__(self, node_id: int) -> _T:
+    def __getitem__(self, node_id: int) -> T:
         """What the `start` function has returned for a running node, at its latest start."""
         return self._cluster[node_id]
 
@@ -90,7 +88,7 @@ class AsyncCluster(Generic[_T]):
         return await asyncio.to_thread(self._cluster.leader, group_id)
 
     @property
-    def _cluster(self) -> Cluster[_T]:
+    def _cluster(self) -> Cluster[T]:
         if self._opened is None:
             raise invalid("the cluster has not started: use it in `async with`")
         return self._opened

@@ -6,14 +6,12 @@ import shutil
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from libraft._libraft import RUNTIME, block, call
 from libraft._values import Duration, invalid
 from libraft.calls import Catalog, Group, Node, Store
 from libraft.catalog import AnyMachine, GroupFactory
-
-_T = TypeVar("_T")
 
 
 class ClusterNode:
@@ -55,7 +53,7 @@ class ClusterNode:
         self._cleanups.append(cleanup)
 
 
-class Cluster(Generic[_T]):
+class Cluster[T]:
     """Nodes that can be stopped, emptied and restarted, with real logs and loopback connections.
 
     Returns when all nodes run and their groups are ready. Use it in a `with` block, or call
@@ -74,7 +72,7 @@ class Cluster(Generic[_T]):
 
     def __init__(
         self,
-        start: Callable[[ClusterNode], _T],
+        start: Callable[[ClusterNode], T],
         *,
         size: int = 3,
         directory: str | os.PathLike[str] | None = None,
@@ -86,7 +84,7 @@ class Cluster(Generic[_T]):
         self._start = start
         self._timeout = timeout
         self._nodes: dict[int, ClusterNode] = {}
-        self._programs: dict[int, _T] = {}
+        self._programs: dict[int, T] = {}
         self._resources = contextlib.ExitStack()
         folder = tempfile.mkdtemp(prefix="libraft-", dir=directory)
         self._resources.callback(shutil.rmtree, folder)
@@ -99,7 +97,7 @@ class Cluster(Generic[_T]):
                 self.close()
             raise
 
-    def __getitem__(self, node_id: int) -> _T:
+    def __getitem__(self, node_id: int) -> T:
         """What the `start` function has returned for a running node, at its latest start."""
         self.node(node_id)
         return self._programs[node_id]
@@ -183,7 +181,7 @@ class Cluster(Generic[_T]):
         with self._resources:
             self.stop(*self._nodes)
 
-    def __enter__(self) -> "Cluster[_T]":
+    def __enter__(self) -> Cluster[T]:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -3,19 +3,17 @@
 import contextlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import pytest
 
 from libraft.testing.cluster import Cluster, ClusterNode
 
-_T = TypeVar("_T")
-
 
 class ClusterFactory(Protocol):
     """The type of the fixture `libraft_cluster`."""
 
-    def __call__(self, start: Callable[[ClusterNode], _T], **options: Any) -> Cluster[_T]: ...
+    def __call__[T](self, start: Callable[[ClusterNode], T], **options: Any) -> Cluster[T]: ...
 
 
 @pytest.fixture
@@ -26,7 +24,7 @@ def libraft_cluster(tmp_path: Path) -> Iterator[ClusterFactory]:
     """
     with contextlib.ExitStack() as clusters:
 
-        def open_cluster(start: Callable[[ClusterNode], _T], **options: Any) -> Cluster[_T]:
+        def open_cluster[T](start: Callable[[ClusterNode], T], **options: Any) -> Cluster[T]:
             return clusters.enter_context(Cluster(start, **{"directory": tmp_path, **options}))
 
         yield open_cluster
