@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use libraft::internals::control::ControlRequest;
 use libraft::Change;
-use serde_json::{json, Value};
+use libraft::internals::control::ControlRequest;
+use serde_json::{Value, json};
 
 use crate::ask::{ask, each_group, members_of, submit};
-use crate::catalog::client::{is_on, CatalogClient};
+use crate::catalog::client::{CatalogClient, is_on};
 use crate::result::CliResult;
 use crate::target::NodeTarget;
 use crate::text::{number, print_table, text};

@@ -315,9 +315,7 @@ pub enum CliCommand {
         arguments: Vec<String>,
     },
     /// Print the completions for a shell
-    #[command(
-        after_help = "Example:\n  raftctl completions bash > /etc/bash_completion.d/raftctl"
-    )]
+    #[command(after_help = "Example:\n  raftctl completions bash > /etc/bash_completion.d/raftctl")]
     Completions {
         /// The shell that is to read them
         shell: Shell,

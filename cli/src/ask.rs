@@ -2,13 +2,13 @@
 
 use libraft::internals::control::{ControlAnswer, ControlRequest, ControlSession, GroupCommand};
 use libraft::{Change, Store};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::failure::NodeError;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
 use crate::text::{listed, number, shown};
-use crate::via::{session, Via};
+use crate::via::{Via, session};
 
 /// Makes one request, and returns the content of its answer as JSON.
 pub fn ask(via: &Via, request: ControlRequest) -> CliResult<Value> {
@@ -19,10 +19,8 @@ pub fn ask_in(session: &ControlSession, request: ControlRequest) -> CliResult<Va
     let wants_metrics = matches!(request, ControlRequest::Metrics);
     let answer = session.ask(request).map_err(NodeError)?;
     // The metrics are one multi-line string, and contain nothing that a peer supplies.
-    if wants_metrics {
-        if let ControlAnswer::Metrics(metrics) = &answer {
-            return Ok(metrics.as_str().into());
-        }
+    if wants_metrics && let ControlAnswer::Metrics(metrics) = &answer {
+        return Ok(metrics.as_str().into());
     }
     let (_, mut content) = variant(serde_json::to_value(answer)?);
     escape(&mut content);

@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use libraft::internals::S3_SCHEME;
 use libraft::internals::control::{
     ControlAnswer, ControlRequest, ControlSession, HostedReplica, NodeCommand,
 };
-use libraft::internals::S3_SCHEME;
 use libraft::{Backup, Code, DirectoryStorage, Error};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::{ask, group_id};
 use crate::backups::json_of;
 use crate::batch;
 use crate::catalog::client::CatalogClient;
-use crate::failure::{unexpected, CheckResult, NodeError};
+use crate::failure::{CheckResult, NodeError, unexpected};
 use crate::result::CliResult;
 use crate::status::absolute;
 use crate::target::{GroupTarget, NodeTarget};

@@ -7,19 +7,19 @@ use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 use libraft::backup::{Archive, BackupSpan};
-use libraft::internals::control::{ArchiveCall, ControlAnswer, ControlRequest, ControlSession};
 use libraft::internals::S3_SCHEME;
+use libraft::internals::control::{ArchiveCall, ControlAnswer, ControlRequest, ControlSession};
 use libraft::{Backup, Code, Error, Storage};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::group_id;
 use crate::catalog::client::CatalogClient;
-use crate::failure::{unexpected, CheckResult, NodeError};
+use crate::failure::{CheckResult, NodeError, unexpected};
 use crate::keys::BackupKeyArguments;
 use crate::result::CliResult;
 use crate::target::{GroupTarget, NodeTarget};
 use crate::text::{confirm, escaped, explain, print_table, shown, size, utc};
-use crate::via::{session, Via};
+use crate::via::{Via, session};
 
 #[derive(Subcommand)]
 pub enum BackupsSubcommand {
@@ -225,19 +225,11 @@ fn name_of(backup: &Backup) -> String {
 
 /// Without its key, only the name of a backup is known.
 fn cluster_of(backup: &Backup) -> String {
-    if backup.cluster.is_empty() {
-        "(encrypted)".to_string()
-    } else {
-        shown(&backup.cluster)
-    }
+    if backup.cluster.is_empty() { "(encrypted)".to_string() } else { shown(&backup.cluster) }
 }
 
 fn size_in(backup: &Backup, bytes: u64) -> String {
-    if backup.cluster.is_empty() {
-        "-".to_string()
-    } else {
-        size(bytes)
-    }
+    if backup.cluster.is_empty() { "-".to_string() } else { size(bytes) }
 }
 
 fn acknowledge(target: &ArchiveTarget) -> CliResult<()> {

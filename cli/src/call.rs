@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 use clap::Args;
 use libraft::{Code, Error, ProposeOptions};
 use serde_json::value::RawValue;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::group_id;
 use crate::failure::NodeError;

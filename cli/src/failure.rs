@@ -6,8 +6,8 @@ use std::ffi::OsString;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use libraft::internals::secret::{contains_key, redacted};
 use libraft::Code;
+use libraft::internals::secret::{contains_key, redacted};
 use serde_json::json;
 
 use crate::text::shown;

@@ -89,7 +89,7 @@ fn run(command: CliCommand, timeout: Option<Duration>) -> CliResult<ExitCode> {
     match command {
         CliCommand::Health { target, can_stop: false, all } => return status::health(&target, all),
         CliCommand::Health { target, can_stop: true, all } => {
-            return status::can_stop(&target, all)
+            return status::can_stop(&target, all);
         }
         CliCommand::Ready(target) => return status::ready(&target),
         CliCommand::OnStore(command) => return store::run(command, timeout),

@@ -237,33 +237,30 @@ pub fn has_voters_place(member: &Value) -> bool {
 }
 
 fn role_of(member: &Value) -> &str {
-    if member["awaits_vote"] == true {
-        "returning"
-    } else {
-        text(&member["role"])
-    }
+    if member["awaits_vote"] == true { "returning" } else { text(&member["role"]) }
 }
 
 /// The change that replaces a voter of the group that was `found`.
 pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> CliResult<[Change; 2]> {
     let of_node: Vec<_> =
         members_of(found).iter().filter(|member| member["node_id"] == old).collect();
-    if let [earlier, later] = of_node[..] {
-        if old == new && later["role"] != "learner" {
-            let regain = if earlier["role"] == "learner" {
-                format!(", and then `raftctl promote {old}`")
-            } else {
-                String::new()
-            };
-            let [earlier, later] = [earlier, later].map(|member| text(&member["incarnation"]));
-            // The member of a forgotten group never comes back.
-            let otherwise = if earlier.starts_with("00000000-0000-0000") {
-                String::new()
-            } else {
-                format!(", or, if the earlier directory is back, `--incarnation {later}`{regain}")
-            };
-            return Err(format!("node {old} has two members, and the later one votes already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`{otherwise}. If the node was emptied again, run the first command, and then repeat this one").into());
-        }
+    if let [earlier, later] = of_node[..]
+        && old == new
+        && later["role"] != "learner"
+    {
+        let regain = if earlier["role"] == "learner" {
+            format!(", and then `raftctl promote {old}`")
+        } else {
+            String::new()
+        };
+        let [earlier, later] = [earlier, later].map(|member| text(&member["incarnation"]));
+        // The member of a forgotten group never comes back.
+        let otherwise = if earlier.starts_with("00000000-0000-0000") {
+            String::new()
+        } else {
+            format!(", or, if the earlier directory is back, `--incarnation {later}`{regain}")
+        };
+        return Err(format!("node {old} has two members, and the later one votes already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`{otherwise}. If the node was emptied again, run the first command, and then repeat this one").into());
     }
     let leaving = of_node.iter().find(|member| has_voters_place(member)).or(of_node.first());
     let Some(leaving) = leaving else {
@@ -344,7 +341,9 @@ pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> CliResult<()> {
     let group_id = group_id(group)?;
     if !yes {
         let say = |line: &str| explain(group.target.json, line);
-        say(&format!("No member of group {group_id} will ever apply entry {index}: the write that it holds is lost."));
+        say(&format!(
+            "No member of group {group_id} will ever apply entry {index}: the write that it holds is lost."
+        ));
         say("If a new version of the program can apply it, install that instead.");
         if !confirm(&index.to_string())? || !confirm("skip")? {
             return Err("nothing was changed".into());
@@ -378,7 +377,9 @@ mod tests {
         );
         let with_dead_node = group([member(1, 2, 2), member(2, 2, 2), member(3, 2, 0)]);
         assert!(pending_upgrades(&with_dead_node).is_empty());
-        assert!(pending_upgrades(&group([member(1, 2, 1), member(2, 2, 1), member(3, 2, 1)]))
-            .is_empty());
+        assert!(
+            pending_upgrades(&group([member(1, 2, 1), member(2, 2, 1), member(3, 2, 1)]))
+                .is_empty()
+        );
     }
 }

@@ -13,11 +13,11 @@ use clap::Args;
 use libraft::catalog::{CatalogGroup, CatalogRequest};
 use libraft::internals::control::GroupCommand;
 use libraft::{Change, Code};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::{ask_leader, each_group, members_of, runs_several_groups, submit};
 use crate::batch;
-use crate::catalog::client::{is_on, CatalogClient};
+use crate::catalog::client::{CatalogClient, is_on};
 use crate::failure::NodeError;
 use crate::members::{self, has_voters_place, incarnation_of, replacement};
 use crate::result::CliResult;
@@ -173,11 +173,11 @@ impl<'a> ReplacePlan<'a> {
             self.change(*group_id, |group| self.replacement(group))
                 .map_err(|error| format!("group {group_id}: {error}"))
         })?;
-        if self.changes_catalog {
-            if let Some((catalog_id, _)) = catalog {
-                self.change(*catalog_id, |own| self.replacement_in_catalog(own))
-                    .map_err(|error| format!("the catalog: {error}"))?;
-            }
+        if self.changes_catalog
+            && let Some((catalog_id, _)) = catalog
+        {
+            self.change(*catalog_id, |own| self.replacement_in_catalog(own))
+                .map_err(|error| format!("the catalog: {error}"))?;
         }
         let returned = match catalog {
             Some((_, catalog)) if self.old == self.new => self.wait_for_return(catalog)?,

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use libraft::backup::Archive;
-use libraft::logging::{set_log_listener, LogLevel, LogRecord};
+use libraft::logging::{LogLevel, LogRecord, set_log_listener};
 use libraft::{BackupKey, Catalog, Health, Node, ProblemKind, Storage, Store};
 use libraft::{Credentials, GroupOptions, InitialMember, NodeOptions, Result};
 use libraft_shared::{Argument, Language, Options, Value};

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use libraft::internals::control::{ControlRequest, GroupCommand};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::{ask, ask_in, ask_leader, group_count, groups, summary, variant, whole_status};
 use crate::members;
@@ -14,7 +14,7 @@ use crate::metrics::Metrics;
 use crate::result::CliResult;
 use crate::target::NodeTarget;
 use crate::text::{age, number, print_table, size, text, utc};
-use crate::via::{session, Via};
+use crate::via::{Via, session};
 
 /// The total time limit for querying leaders. A node may have thousands of groups.
 const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);
@@ -26,11 +26,7 @@ const PROBLEMS_MAX: usize = 20;
 const STORES_MAX: usize = 16;
 
 fn status_of(target: &NodeTarget, all: bool) -> CliResult<Value> {
-    if all {
-        whole_status(&target.via)
-    } else {
-        summary(&target.via)
-    }
+    if all { whole_status(&target.via) } else { summary(&target.via) }
 }
 
 pub fn show(target: &NodeTarget, all: bool) -> CliResult<()> {
@@ -114,19 +110,21 @@ fn print_groups(status: &Value) {
     if !lists_all(status) {
         println!("{}", sum_up(status));
     }
-    let mut rows = vec![[
-        "GROUP",
-        "ROLE",
-        "LEADER",
-        "TERM",
-        "COMMITTED",
-        "APPLIED",
-        "SNAPSHOT",
-        "MEMBERS",
-        "MAY FAIL",
-    ]
-    .map(str::to_string)
-    .to_vec()];
+    let mut rows = vec![
+        [
+            "GROUP",
+            "ROLE",
+            "LEADER",
+            "TERM",
+            "COMMITTED",
+            "APPLIED",
+            "SNAPSHOT",
+            "MEMBERS",
+            "MAY FAIL",
+        ]
+        .map(str::to_string)
+        .to_vec(),
+    ];
     for group in groups(status) {
         let members = group["members"].as_array().map_or(0, Vec::len);
         let group = &group["status"];

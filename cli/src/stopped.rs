@@ -3,9 +3,9 @@
 
 use std::io::IsTerminal;
 
-use libraft::stopped::{ReadOnlyNode, StoppedGroup, StoppedNode};
 use libraft::NodeOptions;
-use serde_json::{json, Value};
+use libraft::stopped::{ReadOnlyNode, StoppedGroup, StoppedNode};
+use serde_json::{Value, json};
 
 use crate::failure::CheckResult;
 use crate::os::become_owner_of;
@@ -130,11 +130,7 @@ fn voters(group: &StoppedGroup) -> String {
         .iter()
         .filter(|m| matches!(m.role, libraft::MemberRole::Voter | libraft::MemberRole::Witness));
     let ids: Vec<String> = voters.map(|member| member.node_id.to_string()).collect();
-    if ids.is_empty() {
-        "-".to_string()
-    } else {
-        ids.join(", ")
-    }
+    if ids.is_empty() { "-".to_string() } else { ids.join(", ") }
 }
 
 fn json_of(group: &StoppedGroup) -> Value {

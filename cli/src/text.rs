@@ -3,9 +3,9 @@
 use std::io::BufRead;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use libraft::internals::printable;
 use libraft::Bytes;
-use serde_json::{json, Value};
+use libraft::internals::printable;
+use serde_json::{Value, json};
 
 use crate::result::CliResult;
 

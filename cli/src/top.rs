@@ -5,14 +5,14 @@ use std::io::{IsTerminal, Write};
 use std::thread;
 use std::time::Duration;
 
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::{groups, summary, whole_status};
 use crate::metrics::Metrics;
 use crate::result::CliResult;
 use crate::target::NodeTarget;
 use crate::text::print_table;
-use crate::timeout::{Timeout, NO_ANSWER};
+use crate::timeout::{NO_ANSWER, Timeout};
 use crate::via::OF_QUESTIONS;
 use crate::{members, status};
 

@@ -62,11 +62,7 @@ impl Via {
     }
 
     fn local(&self) -> Option<&PathBuf> {
-        if self.endpoints.is_empty() {
-            self.directory.as_ref()
-        } else {
-            None
-        }
+        if self.endpoints.is_empty() { self.directory.as_ref() } else { None }
     }
 }
 

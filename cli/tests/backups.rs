@@ -2,13 +2,13 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use libraft::Bytes;
 use libraft::internals::disk::FileSystem;
 use libraft::internals::snapshot::DirectoryStorage;
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
-use libraft::Bytes;
 use libraft::{Backup, Group, GroupOptions, InitialMember, Node, NodeOptions};
 
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -11,11 +11,11 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use libraft::Bytes;
 use libraft::internals::control::{ControlAnswer, ControlRequest, ControlSession};
 use libraft::internals::directory::Mark;
 use libraft::internals::disk::FileSystem;
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
-use libraft::Bytes;
 use libraft::{CheckpointStore, Group, GroupOptions, InitialMember, Node, NodeOptions};
 use page::{documented, without_numbers};
 use serde_json::Value;
@@ -198,9 +198,9 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
     let said = cluster.raftctl(leader, &["remove", &removed]);
     assert!(said.starts_with(&format!("node {removed} is not a member, since index ")), "{said}");
     assert!(!cluster.voters(leader).contains(&follower));
-    assert!(cluster
-        .refused(leader, &["remove", &removed])
-        .contains("is not a member of the group"));
+    assert!(
+        cluster.refused(leader, &["remove", &removed]).contains("is not a member of the group")
+    );
 
     let events = cluster.raftctl(leader, &["events"]);
     assert!(events.contains("group 7: node 4 leads in term"), "{events}");
@@ -341,9 +341,11 @@ fn a_change_that_cannot_be_right_is_refused_or_warned_of_with_its_cause() {
     cluster.join(node, &[]);
     let own = address(&cluster, 3);
     assert!(cluster.refused(4, &["add", "4", &own]).contains("this node waits to be added"));
-    assert!(cluster
-        .refused(4, &["replace", "3", "4", &own])
-        .contains("Run the command on a healthy member"));
+    assert!(
+        cluster
+            .refused(4, &["replace", "3", "4", &own])
+            .contains("Run the command on a healthy member")
+    );
 }
 
 #[test]
@@ -538,10 +540,9 @@ fn a_member_is_not_healthy_while_it_receives_a_snapshot() {
     // At this rate the transfer lasts longer than the test waits.
     sender.limit_snapshots(200_000, 0);
     cluster.raftctl(1, &["add", "--group", "8", "--learner", "2", &address(receiver)]);
-    assert!(!cluster
-        .until(2, &["health"], "group 8: this node receives a snapshot: ")
-        .status
-        .success());
+    assert!(
+        !cluster.until(2, &["health"], "group 8: this node receives a snapshot: ").status.success()
+    );
     sender.limit_snapshots(0, 0);
     cluster.until_healthy(2);
 }

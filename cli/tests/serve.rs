@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use libraft::store::{Operation, Txn};
 use libraft::{Credentials, GroupOptions, NodeOptions, Problem, ProblemKind, Store};
-use libraft_rig::{poll, Port, TIMEOUT};
+use libraft_rig::{Port, TIMEOUT, poll};
 use socket2::{Domain, Socket, Type};
 
 #[test]

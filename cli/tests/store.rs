@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use libraft::store::{KeyRange, LockOptions, Renewal};
 use libraft::{GroupOptions, NodeOptions, Store};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 struct Site {
     directory: PathBuf,
@@ -161,10 +161,11 @@ fn an_operator_can_delete_from_a_full_store_and_raise_its_quota() {
     let [status, store] = ["status", "store"].map(|it| site.run(&[it, "--json"]).1);
     let [status, store] = [status, store].map(|it| serde_json::from_str::<Value>(&it).unwrap());
     assert_eq!(status["stores"][0]["used_bytes"], store["used_bytes"]);
-    assert!(site
-        .run(&["metrics"])
-        .1
-        .contains("libraft_store_quota_bytes{cluster=\"shop\",group=\"7\"} 80000\n"));
+    assert!(
+        site.run(&["metrics"])
+            .1
+            .contains("libraft_store_quota_bytes{cluster=\"shop\",group=\"7\"} 80000\n")
+    );
 }
 
 #[test]

@@ -61,7 +61,7 @@ pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMach
 pub use options::{GroupOptions, InitialMember, NodeOptions};
 pub use os::socket::OwnedSocket;
 pub use security::{
-    generate_backup_key, generate_client_key, generate_cluster_key, BackupKey, Credentials,
+    BackupKey, Credentials, generate_backup_key, generate_client_key, generate_cluster_key,
 };
 pub use snapshot::DirectoryStorage;
 pub use store::Store;
@@ -79,7 +79,7 @@ pub use types::problem::{Problem, ProblemKind, Severity};
 pub use types::proposal::ProposeOptions;
 pub use types::query::{QueryAnswer, QueryPosition};
 pub use types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
-pub use types::storage::{Storage, OBJECT_BYTES_MAX};
+pub use types::storage::{OBJECT_BYTES_MAX, Storage};
 
 // The store takes these from here, like the public items, so that it compiles as another crate.
 use api::canceller::CallLimits;

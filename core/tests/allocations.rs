@@ -7,7 +7,7 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::hint::black_box;
 
-use support::{cluster, Behaviour, Folder};
+use support::{Behaviour, Folder, cluster};
 
 thread_local! {
     static ALLOCATIONS: Cell<u64> = const { Cell::new(0) };

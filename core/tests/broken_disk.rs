@@ -9,8 +9,8 @@ use std::time::Duration;
 use libraft::machine::{Machine, MachineKind, Opened, Reply, Request, RequestHandler};
 use libraft::{Code, GroupOptions, Node};
 use support::{
-    callback, eventually, group_options, members_of, node_options, propose, recorder, Behaviour,
-    Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, eventually, group_options, members_of, node_options,
+    propose, recorder,
 };
 
 /// A state machine that finishes opening when the test sends its reply.

@@ -13,9 +13,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use libraft::internals::security::Security;
 use libraft::store::{Command, KeyRange, Operation, Txn};
-use libraft::{generate_client_key, ClientRole, Code, GroupOptions, NodeOptions, Store};
-use raw_client::{frame_of, frames, ping, store, RawClient, PART_BYTES};
-use support::{eventually, node_options, Folder, TIMEOUT};
+use libraft::{ClientRole, Code, GroupOptions, NodeOptions, Store, generate_client_key};
+use raw_client::{PART_BYTES, RawClient, frame_of, frames, ping, store};
+use support::{Folder, TIMEOUT, eventually, node_options};
 
 #[global_allocator]
 static ALLOCATOR: allocated::Counting = allocated::Counting;
@@ -186,7 +186,7 @@ fn a_follower_forwards_only_a_few_requests_of_readers_at_a_time() {
     let mut reader = RawClient::connect(&folder.address(2 - leader as u64), &security);
 
     let _frozen = support::freeze(&members[leader].node);
-    let view = postcard::to_allocvec(&ControlRequest::ToLeader(1, GroupCommand::View)).unwrap();
+    let view = postcard::to_vec(&ControlRequest::ToLeader(1, GroupCommand::View)).unwrap();
     let views = (1..=COUNT).flat_map(|id| frames(id, &view));
     reader.write(&Vec::from_iter(views.chain(frames(COUNT + 1, &ping())))).unwrap();
     let answers = std::iter::repeat_with(|| reader.answer().unwrap());

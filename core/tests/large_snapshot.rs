@@ -6,8 +6,8 @@ mod allocated;
 mod support;
 
 use std::io::{Read, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use libraft::machine::{
@@ -16,8 +16,8 @@ use libraft::machine::{
 };
 use libraft::{Change, Node};
 use support::{
-    change, eventually, form_alone, group_options, keeping_nothing, node_options, propose, Folder,
-    TIMEOUT,
+    Folder, TIMEOUT, change, eventually, form_alone, group_options, keeping_nothing, node_options,
+    propose,
 };
 
 #[global_allocator]

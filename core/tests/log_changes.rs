@@ -7,7 +7,7 @@ mod support;
 use libraft::{Change, Credentials};
 use support::log::{lines, write_down};
 use support::membership::{add_voter, change_at_leader, waiting};
-use support::{cluster, eventually, reopen, Behaviour, Folder};
+use support::{Behaviour, Folder, cluster, eventually, reopen};
 
 fn wait_for(text: &str, count: usize) {
     let found = || lines().iter().filter(|line| line.contains(text)).count();

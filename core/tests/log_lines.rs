@@ -10,8 +10,8 @@ use libraft::{Node, NodeOptions};
 use support::log::{lines, write_down};
 use support::membership::waiting;
 use support::{
-    cluster, eventually, freeze, node_options, propose, recorder, reopen, status, transfer,
-    Behaviour, Folder, Member,
+    Behaviour, Folder, Member, cluster, eventually, freeze, node_options, propose, recorder,
+    reopen, status, transfer,
 };
 
 /// Waits until at least `count` lines contain all these words. Returns those lines.

@@ -3,7 +3,7 @@
 mod support;
 
 use libraft::{Code, Node, NodeOptions};
-use support::{cluster, node_options, propose, Behaviour, Folder};
+use support::{Behaviour, Folder, cluster, node_options, propose};
 
 /// Limits the address space of this process, and with it the number of thread stacks. `None`
 /// removes the limit.

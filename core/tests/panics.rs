@@ -5,13 +5,13 @@ mod support;
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 
 use libraft::machine::{Machine, MachineKind, Opened, Reply, Request, RequestHandler};
 use libraft::{Code, GroupOptions, Node};
 use support::{
-    callback, group_options, members_of, node_options, propose, recorder, Behaviour, Folder,
-    TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, group_options, members_of, node_options, propose,
+    recorder,
 };
 use tracing::span;
 

@@ -12,10 +12,10 @@ use libraft::machine::{
     Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Request, RequestHandler,
     SnapshotWriter,
 };
-use libraft::{backup, Change, DirectoryStorage, Node, Storage};
+use libraft::{Change, DirectoryStorage, Node, Storage, backup};
 use support::{
-    change, eventually, form_alone, group_options, keeping_nothing, node_options, propose,
-    take_snapshot, Folder, TIMEOUT,
+    Folder, TIMEOUT, change, eventually, form_alone, group_options, keeping_nothing, node_options,
+    propose, take_snapshot,
 };
 
 const STATE_BYTES: usize = 8 << 20;

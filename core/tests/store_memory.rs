@@ -7,7 +7,7 @@ mod support;
 
 use libraft::store::{Operation, Txn};
 use libraft::{GroupOptions, Store};
-use support::{eventually, node_options, Folder};
+use support::{Folder, eventually, node_options};
 
 const HISTORY_BYTES: usize = 96 << 20;
 

@@ -29,7 +29,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use libraft::logging::{set_log_listener, LogLevel, LogRecord};
+use libraft::logging::{LogLevel, LogRecord, set_log_listener};
 use libraft::machine::{
     AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
 };

@@ -16,7 +16,7 @@ use std::time::Duration;
 use libraft::machine::{Apply, MachineKind, MachineResult, Opened, Request, RequestHandler};
 use libraft::{Group, GroupEvent, GroupOptions, Machine, Node, NodeOptions};
 use tokio::sync::{mpsc, watch};
-use tokio::task::{spawn_blocking, JoinSet};
+use tokio::task::{JoinSet, spawn_blocking};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 

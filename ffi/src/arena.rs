@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::ffi::{c_char, c_void};
 
-use libraft::internals::lock::Mutex;
 use libraft::Error;
+use libraft::internals::lock::Mutex;
 
-use crate::base::{libraft_error, ErrorObject};
+use crate::base::{ErrorObject, libraft_error};
 use crate::fork;
 use crate::handle::{self, Lent};
 

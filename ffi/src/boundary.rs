@@ -1,15 +1,15 @@
 //! The boundary between C and Rust: panics, pointers, strings, and structs that grow.
 
 use std::cell::Cell;
-use std::ffi::{c_char, CStr};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::ffi::{CStr, c_char};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use libraft::internals::os::file::path_from_bytes;
 use libraft::{Bytes, Code, Error, Result};
 
-use crate::base::{libraft_error, ErrorObject, LIBRAFT_OK, LIBRAFT_WAIT_FOREVER};
+use crate::base::{ErrorObject, LIBRAFT_OK, LIBRAFT_WAIT_FOREVER, libraft_error};
 use crate::handle;
 use crate::sanitizer;
 

@@ -6,8 +6,8 @@
 //! with empty tables, so it never touches a lock or an object of its parent. Only the handles of
 //! stores survive a fork: see `store/registry.rs`.
 
-use std::sync::atomic::{AtomicPtr, AtomicU8, Ordering};
 use std::sync::Once;
+use std::sync::atomic::{AtomicPtr, AtomicU8, Ordering};
 
 use libraft::internals::fork::at_fork;
 

@@ -14,7 +14,7 @@
 use std::sync::Arc;
 
 use libraft::{Code, Error, Result};
-use libraft_shared::{calls, KEY_BITS, SLOTS_MAX};
+use libraft_shared::{KEY_BITS, SLOTS_MAX, calls};
 
 use crate::{arena, base::*, boundary, experimental::*, fork, sanitizer, store::*};
 

@@ -5,7 +5,7 @@ use crate::base::{libraft_error, libraft_group};
 use crate::{boundary, handle};
 
 /// Panics inside a call, while it holds the handle of a group.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_inject_panic(
     group: *mut libraft_group,
     error: *mut *mut libraft_error,
@@ -20,7 +20,7 @@ pub unsafe extern "C" fn libraft_inject_panic(
 }
 
 /// Makes the next entry of a group leave a gap in the log.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_inject_gap(
     group: *mut libraft_group,
     error: *mut *mut libraft_error,

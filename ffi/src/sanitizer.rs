@@ -10,7 +10,7 @@
 //! That claims a little more than is true, since it holds for all groups together: a race between
 //! two callbacks may be missed.
 
-use std::ffi::{c_void, CStr};
+use std::ffi::{CStr, c_void};
 use std::sync::OnceLock;
 
 use libraft::internals::os::process::find_symbol;

@@ -99,7 +99,7 @@ fn format_rust(root: &Path, source: &str) -> Result<String> {
         format!("rustfmt: {error}; install it with: rustup component add rustfmt")
     };
     let mut rustfmt = Command::new("rustfmt")
-        .args(["--edition", "2021", "--config-path"])
+        .args(["--edition", "2024", "--config-path"])
         .arg(root.join("rustfmt.toml"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

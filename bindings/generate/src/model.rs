@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::text::{camel_case, Text};
+use crate::text::{Text, camel_case};
 
 /// The names that error messages use, besides those of calls and fields.
 const OTHER_NAMES: &[&str] = &[
@@ -161,11 +161,7 @@ pub struct Variant {
 impl Enum {
     /// The header that has the constant of a variant.
     pub fn part_of(&self, variant: &Variant) -> Part {
-        if variant.text.starts_with("Experimental:") {
-            Part::Experimental
-        } else {
-            self.part
-        }
+        if variant.text.starts_with("Experimental:") { Part::Experimental } else { self.part }
     }
 }
 

@@ -296,10 +296,10 @@ impl Source {
         for _ in 0..source.file.items.len() {
             let before = source.constants.len();
             for item in &source.file.items {
-                if let Item::Const(constant) = item {
-                    if let Some(number) = source.number(&constant.expr) {
-                        source.constants.insert(constant.ident.to_string(), number);
-                    }
+                if let Item::Const(constant) = item
+                    && let Some(number) = source.number(&constant.expr)
+                {
+                    source.constants.insert(constant.ident.to_string(), number);
                 }
             }
             if source.constants.len() == before {
@@ -414,7 +414,7 @@ impl Source {
         let mut defaults = HashMap::new();
         for item in &self.file.items {
             let Item::Impl(block) = item else { continue };
-            let is_default = block.trait_.as_ref().is_some_and(|(_, path, _)| {
+            let is_default = block.trait_.as_ref().is_some_and(|(path, _)| {
                 path.segments.last().is_some_and(|segment| segment.ident == "Default")
             });
             if !is_default || !is_type(&block.self_ty, name) {
@@ -515,11 +515,11 @@ impl Source {
     fn text(&self, attributes: &[Attribute], place: &str) -> Result<Text> {
         let mut comment = String::new();
         for attribute in attributes.iter().filter(|attribute| attribute.path().is_ident("doc")) {
-            if let syn::Meta::NameValue(pair) = &attribute.meta {
-                if let Some(line) = literal_text(&pair.value) {
-                    comment.push_str(line.trim());
-                    comment.push(if line.is_empty() { '\n' } else { ' ' });
-                }
+            if let syn::Meta::NameValue(pair) = &attribute.meta
+                && let Some(line) = literal_text(&pair.value)
+            {
+                comment.push_str(line.trim());
+                comment.push(if line.is_empty() { '\n' } else { ' ' });
             }
         }
         match comment.trim() {

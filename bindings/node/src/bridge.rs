@@ -11,17 +11,17 @@ use libraft::machine::{AnyReply, MachineError};
 use libraft::{Canceller, Code, Error, ProposeOptions, Result};
 use libraft_shared::calls::{Node, Runtime, Storage};
 use libraft_shared::{Language, LogQueue, Value};
-use napi::bindgen_prelude::{External, Function, Unknown};
 use napi::Env;
+use napi::bindgen_prelude::{External, Function, Unknown};
 use napi_derive::napi;
 
-use crate::machine::{machine_error, JsFactory, JsMachine};
+use crate::machine::{JsFactory, JsMachine, machine_error};
 use crate::mailbox::{CallId, Item, LogNotice, Mailbox};
 use crate::proposer::Proposer;
 use crate::request::{Host, HostId, Request, RequestId, Waiter};
 use crate::storage::JsStorage;
 use crate::stream::Step;
-use crate::value::{map, settled, values, Js, Settled};
+use crate::value::{Js, Settled, map, settled, values};
 use crate::wake::ThreadsafeFunction;
 
 /// The timeout of a call, and whether it has a signal. `None` if it has no options.

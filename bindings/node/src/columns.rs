@@ -9,10 +9,10 @@
 use std::ffi::c_void;
 use std::ptr;
 
-use libraft::machine::AppliedEntry;
 use libraft::Completion;
+use libraft::machine::AppliedEntry;
 use napi::bindgen_prelude::{ArrayBuffer, FromNapiValue};
-use napi::{check_status, sys, Env, Error, Result};
+use napi::{Env, Error, Result, check_status, sys};
 
 /// One line of the table. For an entry, `call` is the version of the state machine, which fits.
 #[derive(Clone, Default)]

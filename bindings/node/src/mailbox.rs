@@ -6,12 +6,12 @@ use libraft::internals::lock::Mutex;
 use libraft::machine::{AppliedEntry, StateGuard};
 use libraft::{Completion, Result};
 use libraft_shared::{Output, Queue, Requests, Value, Wake};
-use napi::bindgen_prelude::{ToNapiValue, Unknown};
 use napi::Env;
+use napi::bindgen_prelude::{ToNapiValue, Unknown};
 
-use crate::columns::{pack, Row};
+use crate::columns::{Row, pack};
 use crate::request::{HostId, Request, RequestId};
-use crate::value::{settled, Js};
+use crate::value::{Js, settled};
 use crate::wake::ThreadsafeFunction;
 
 /// Identifies the promise of a call.

@@ -1,14 +1,14 @@
 //! The program's objects that have callbacks, and the requests to call them.
 
-use std::sync::mpsc::Sender;
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
 
 use libraft::internals::lock::Mutex;
 use libraft::machine::{AnyReply, MachineError, Opened, Reply, StateGuard};
 use libraft::{Code, Error, GroupOptions, Machine, Result};
 use libraft_shared::Value;
 
-use crate::machine::{machine_error, View};
+use crate::machine::{View, machine_error};
 use crate::mailbox::{Arguments, Item, Mailbox};
 use crate::stream::Stream;
 use crate::value::Js;

@@ -1,8 +1,8 @@
 //! A storage in JavaScript. The library calls it on threads that may block.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;

@@ -9,9 +9,9 @@ use libraft_shared::{FromArgument, Language, Shape, Value};
 use napi::bindgen_prelude::{
     BigInt, External, FromNapiValue, JsValue, Object, ToNapiValue, Unknown,
 };
-use napi::{check_status, sys, Env, Result, ValueType};
+use napi::{Env, Result, ValueType, check_status, sys};
 
-use crate::columns::{pack, Row};
+use crate::columns::{Row, pack};
 
 /// `Number.MAX_SAFE_INTEGER`. A larger number may have been rounded.
 const SAFE_INTEGER_MAX: f64 = ((1u64 << 53) - 1) as f64;

@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::ptr;
 
 use napi::bindgen_prelude::{Function, JsValue};
-use napi::{check_status, sys, Env, Result};
+use napi::{Env, Result, check_status, sys};
 
 /// A threadsafe function without arguments. By itself it does not keep the process alive.
 ///

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use libraft::internals::lock::{Condvar, Mutex};
 use libraft::{Error, GroupId};
 use libraft_shared::{Failures, Output, Value};
-use pyo3::prelude::*;
 use pyo3::IntoPyObjectExt;
+use pyo3::prelude::*;
 
-use crate::error::{new_exception, raised, wait_timeout, OrRaise};
+use crate::error::{OrRaise, new_exception, raised, wait_timeout};
 use crate::group::Completion;
-use crate::interpreter::{Detached, Process};
+use crate::interpreter::Process;
 use crate::mailbox::{Listener, Mailbox};
 use crate::value::to_python;
 
@@ -77,7 +77,7 @@ impl Call {
             if left.is_zero() {
                 return Err(wait_timeout(py));
             }
-            py.detached(|| {
+            py.detach(|| {
                 let waiters = self.waiters.lock();
                 if !self.is_done() {
                     drop(self.completed.wait_timeout(waiters, left.min(BETWEEN_SIGNAL_CHECKS)));

@@ -1,12 +1,12 @@
 //! Answers a request of the core with what a callback returns: at once, or after it was awaited.
 
+use libraft::GroupId;
 use libraft::internals::lock::Mutex;
 use libraft::machine::{MachineError, MachineResult, Reply};
-use libraft::GroupId;
 use libraft_shared::Failures;
 use pyo3::prelude::*;
 
-use crate::interpreter::{attach, has_ended, Detached, Process};
+use crate::interpreter::{Process, attach, has_ended};
 
 /// Sends an answer. That may wake other threads or use a storage, so it runs detached.
 type Answer = Box<dyn FnOnce() + Send>;
@@ -107,6 +107,6 @@ impl NativeReply {
         if !self.process.is_current() || has_ended() {
             return std::mem::forget(conversion);
         }
-        py.detached(conversion(get()));
+        py.detach(conversion(get()));
     }
 }

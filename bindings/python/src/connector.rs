@@ -8,7 +8,7 @@ use libraft::{Connector, NodeId, OwnedSocket};
 use libraft_shared::calls::Node;
 use pyo3::prelude::*;
 
-use crate::error::{invalid, wrong_type, OrRaise};
+use crate::error::{OrRaise, invalid, wrong_type};
 use crate::handle::Handle;
 use crate::interpreter::try_attach;
 use crate::value::{bytes, type_name};

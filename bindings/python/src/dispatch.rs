@@ -11,8 +11,8 @@ use pyo3::types::PyTuple;
 use crate::call::{Call, Success};
 use crate::error::OrRaise;
 use crate::future::{Cancel, Future};
-use crate::handle::{node_number, Handle};
-use crate::{interpreter, log, value};
+use crate::handle::{Handle, node_number};
+use crate::{log, value};
 
 /// Makes a call that returns at once.
 #[pyfunction]
@@ -88,6 +88,5 @@ pub fn check_may_block(py: Python<'_>, node: Option<u64>) -> PyResult<()> {
 }
 
 fn values(arguments: &Bound<'_, PyTuple>) -> PyResult<Vec<Value>> {
-    interpreter::freeze_at_exit();
     arguments.iter().map(|argument| value::from_python(&argument)).collect()
 }

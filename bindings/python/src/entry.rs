@@ -1,7 +1,7 @@
 //! Converts entries for `apply`, and the results that it returns.
 
-use libraft::machine::{AppliedEntry, EntryResult, Refusal};
 use libraft::Bytes;
+use libraft::machine::{AppliedEntry, EntryResult, Refusal};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyFrozenSet, PyList, PySet, PyString};
 

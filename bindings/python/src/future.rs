@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use libraft::{Canceller, Code, Error};
 use pyo3::exceptions::PyStopIteration;
 use pyo3::prelude::*;
-use pyo3::{intern, IntoPyObjectExt};
+use pyo3::{IntoPyObjectExt, intern};
 
 use crate::call::{Call, Success};
 use crate::dispatch::check_may_block;
-use crate::error::{invalid, OrRaise};
+use crate::error::{OrRaise, invalid};
 use crate::mailbox::{Listener, Mailbox};
 
 /// The result of a call, which may still be in progress. Await it on any event loop, or call

@@ -7,10 +7,9 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList};
 
 use crate::call::{Call, Success};
-use crate::error::{wrong_type, OrRaise};
+use crate::error::{OrRaise, wrong_type};
 use crate::future::{Cancel, Future};
 use crate::handle::Handle;
-use crate::interpreter;
 use crate::value::{self, bytes, read, type_name};
 
 /// The methods of `libraft.Group` that are not generated.
@@ -98,7 +97,6 @@ impl NativeGroup {
         timeout: Value,
         success: fn(T) -> Success,
     ) -> PyResult<Future> {
-        interpreter::freeze_at_exit();
         if !matches!(timeout, Value::Nothing) {
             pending = pending.timeout(Language::Python.read("timeout", timeout).or_raise(py)?);
         }

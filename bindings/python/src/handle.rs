@@ -5,7 +5,7 @@ use libraft_shared::{FromArgument, Language, Value};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple, PyType};
 
-use crate::error::{wrong_type, OrRaise};
+use crate::error::{OrRaise, wrong_type};
 
 /// Refers to an object of the library. Calling a subclass with one gives the object that class.
 #[pyclass(frozen, subclass, module = "libraft._libraft")]

@@ -30,7 +30,6 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
     if has_ended() {
         return None;
     }
-    freeze_at_exit();
     // SAFETY: this only reads a thread-local value, and needs no attached thread.
     let is_new = unsafe { ffi::PyGILState_GetThisThreadState() }.is_null();
     Python::try_attach(|py| {
@@ -80,30 +79,6 @@ pub fn has_ended() -> bool {
     ENDED.load(Ordering::Acquire)
 }
 
-pub trait Detached {
-    /// Use this in place of `detach`: the interpreter may be ending when `body` returns.
-    fn detached<R: Send>(self, body: impl FnOnce() -> R + Send) -> R;
-}
-
-impl Detached for Python<'_> {
-    fn detached<R: Send>(self, body: impl FnOnce() -> R + Send) -> R {
-        freeze_at_exit();
-        self.detach(body)
-    }
-}
-
-/// Up to version 3.13, an interpreter that is ending stops threads that return to it, for example
-/// from `time.sleep`. It calls `pthread_exit`, which would unwind Rust frames. So each thread that
-/// uses the library is made to sleep forever instead, as it does from version 3.14 on.
-pub fn freeze_at_exit() {
-    extern "C" fn on_exit(_: *mut ()) {
-        if has_ended() {
-            freeze()
-        }
-    }
-    thread_exit::before_unwinding(on_exit);
-}
-
 fn freeze() -> ! {
     loop {
         std::thread::sleep(Duration::from_secs(3600));
@@ -128,8 +103,6 @@ impl Process {
 
     /// Fails with `Forked` in any other process.
     pub fn check(self) -> Result<(), Error> {
-        // Every method of a future begins here.
-        freeze_at_exit();
         if self.is_current() {
             return Ok(());
         }

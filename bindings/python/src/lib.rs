@@ -14,7 +14,6 @@ use pyo3::ffi;
 use pyo3::prelude::*;
 
 use crate::handle::Handle;
-use crate::interpreter::Detached;
 
 /// An attribute of a Python module, which is looked up once.
 macro_rules! imported {
@@ -49,7 +48,7 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(Runtime::create);
 fn close_all(py: Python<'_>, log_timeout_s: u64) {
     let deadline = Instant::now() + Duration::from_secs(log_timeout_s);
     // Running callbacks need the interpreter to finish.
-    py.detached(|| {
+    py.detach(|| {
         RUNTIME.begin_exit();
         RUNTIME.wait_for_exit();
         log::finish(deadline);

@@ -3,12 +3,12 @@
 //! The threads that log must not wait for the interpreter. So they put their records into a queue,
 //! and one thread of the binding passes them on.
 
-use std::sync::mpsc::{self, Receiver};
 use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver};
 use std::time::Instant;
 
 use libraft::internals::lock::Mutex;
-use libraft::internals::os::process::{with_signals_blocked, SignalMask};
+use libraft::internals::os::process::{SignalMask, with_signals_blocked};
 use libraft::internals::process_local::ProcessLocal;
 use libraft::logging::{LogLevel, LogRecord};
 use libraft_shared::LogQueue;

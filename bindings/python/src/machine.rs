@@ -11,7 +11,7 @@ use libraft_shared::Failures;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-use crate::callback::{ask, Describe};
+use crate::callback::{Describe, ask};
 use crate::error::describe;
 use crate::interpreter::try_attach;
 use crate::snapshot::{NativeReader, NativeWriter};

@@ -3,12 +3,12 @@
 use libraft::catalog::{CatalogGroup, DeferredFactory};
 use libraft::machine::Reply;
 use libraft::{GroupOptions, Machine};
-use libraft_shared::calls::Node;
 use libraft_shared::Failures;
+use libraft_shared::calls::Node;
 use pyo3::prelude::*;
 
 use crate::callback::ask;
-use crate::error::{describe, OrRaise};
+use crate::error::{OrRaise, describe};
 use crate::handle::Handle;
 use crate::machine::adopt;
 use crate::value::{read, to_python};

@@ -12,7 +12,6 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-use crate::interpreter::Detached;
 use crate::value::{bytes, read};
 
 /// How much memory a read reserves before it is known how many bytes there are.
@@ -41,7 +40,7 @@ impl NativeWriter {
         let data = bytes(data, "data")?;
         let data = data.as_bytes();
         // Release the interpreter meanwhile, because this may wait for the disk.
-        py.detached(|| self.writer.lock().write_all(data)).map_err(raised)?;
+        py.detach(|| self.writer.lock().write_all(data)).map_err(raised)?;
         Ok(data.len())
     }
 
@@ -52,12 +51,12 @@ impl NativeWriter {
 
     /// The group's feature level, or 0 if it is not known.
     fn feature_level(&self, py: Python<'_>) -> u64 {
-        py.detached(|| self.writer.lock().feature_level()).unwrap_or(0)
+        py.detach(|| self.writer.lock().feature_level()).unwrap_or(0)
     }
 
     /// Says that a folder follows, whose files have these lengths.
     fn announce_files(&self, py: Python<'_>, lengths: Vec<u64>) -> PyResult<()> {
-        py.detached(|| self.writer.lock().announce_files(&lengths)).map_err(raised)
+        py.detach(|| self.writer.lock().announce_files(&lengths)).map_err(raised)
     }
 
     /// Whether the snapshot was cancelled.
@@ -68,7 +67,7 @@ impl NativeWriter {
     /// Writes all files and folders in a folder.
     fn write_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder: PathBuf = read(folder, "path")?;
-        py.detached(|| folder::write_folder(&mut **self.writer.lock(), &folder)).map_err(raised)
+        py.detach(|| folder::write_folder(&mut **self.writer.lock(), &folder)).map_err(raised)
     }
 }
 
@@ -90,7 +89,7 @@ impl NativeReader {
 impl NativeReader {
     /// Reads up to `size` bytes. Fewer are returned only at the end of the snapshot.
     fn read<'py>(&self, py: Python<'py>, size: usize) -> PyResult<Bound<'py, PyBytes>> {
-        let read = py.detached(|| {
+        let read = py.detach(|| {
             let mut reader = self.reader.lock();
             // Do not reserve `size` bytes: it may be more than there is to read, or than there is
             // memory.
@@ -103,7 +102,7 @@ impl NativeReader {
     /// Creates a folder with what `write_folder` wrote.
     fn read_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder: PathBuf = read(folder, "path")?;
-        py.detached(|| folder::read_folder(&mut self.reader.lock(), &folder)).map_err(raised)
+        py.detach(|| folder::read_folder(&mut self.reader.lock(), &folder)).map_err(raised)
     }
 
     /// Whether the restore was cancelled.

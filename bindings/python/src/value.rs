@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use libraft::{Bytes, Code, Error};
 use libraft_shared::{FromArgument, Language, Shape, Value};
+use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList};
 use pyo3::types::{PyMemoryView, PyString, PyTuple, PyType};
-use pyo3::IntoPyObjectExt;
 
-use crate::error::{new_exception, wrong_type, OrRaise};
+use crate::error::{OrRaise, new_exception, wrong_type};
 use crate::group::Completion;
 use crate::handle::Handle;
 

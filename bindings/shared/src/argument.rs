@@ -108,10 +108,10 @@ impl FromArgument for bool {
 /// A duration for a number of milliseconds is rounded up, since 0 often turns something off.
 impl FromArgument for u64 {
     fn from_argument(mut argument: Argument) -> Result<u64, Refusal> {
-        if let Value::Duration(duration) = argument.value {
-            if argument.name.split('_').any(|word| word == "ms") {
-                argument.value = Value::Number(duration.as_nanos().div_ceil(1_000_000) as i128);
-            }
+        if let Value::Duration(duration) = argument.value
+            && argument.name.split('_').any(|word| word == "ms")
+        {
+            argument.value = Value::Number(duration.as_nanos().div_ceil(1_000_000) as i128);
         }
         argument.integer("from 0 to 2^64 - 1")
     }

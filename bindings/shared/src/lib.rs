@@ -36,5 +36,5 @@ pub use log_queue::LogQueue;
 pub use open::Failures;
 pub use queue::{Queue, Wake};
 pub use requests::Requests;
-pub use table::{Table, KEY_BITS, SLOTS_MAX};
+pub use table::{KEY_BITS, SLOTS_MAX, Table};
 pub use value::{Class, Object, Shape, Value};

@@ -2,13 +2,13 @@
 //! record to all queues that want it.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use libraft::Result;
 use libraft::internals::lock::Mutex;
 use libraft::internals::process_local::ProcessLocal;
-use libraft::logging::{set_log_listener, LogLevel, LogListener, LogRecord};
-use libraft::Result;
+use libraft::logging::{LogLevel, LogListener, LogRecord, set_log_listener};
 
 use crate::{Queue, Wake};
 

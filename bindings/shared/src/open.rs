@@ -1,8 +1,8 @@
 //! The open nodes, stores and clients. Each closes with its last reference, or with its runtime.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use libraft::internals::lock::{Condvar, Mutex};

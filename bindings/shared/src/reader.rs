@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
 use futures_core::Stream;
+use libraft::internals::Latch;
 use libraft::internals::fork::fork_generation;
 use libraft::internals::lock::Mutex;
-use libraft::internals::Latch;
 
 /// Why a wait has timed out.
 pub const NO_EVENT: &str = "no event has arrived";

@@ -46,7 +46,7 @@ impl<T> Default for Requests<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc::{channel, TryRecvError};
+    use std::sync::mpsc::{TryRecvError, channel};
 
     use super::*;
 

@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use std::io::Read as _;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 /// Counts the entries and computes a checksum over their bytes. The result of an entry is both.
 #[derive(Default)]
@@ -70,8 +70,8 @@ impl StateMachine for Checksum {
 /// tables, so that the benchmark compares the language boundary and not the checksum.
 fn crc32(crc: u32, bytes: &[u8]) -> u32 {
     let mut crc = !crc;
-    let mut chunks = bytes.chunks_exact(8);
-    for chunk in &mut chunks {
+    let (chunks, rest) = bytes.as_chunks::<8>();
+    for chunk in chunks {
         let low = crc ^ u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]);
         crc = TABLES[7][(low & 0xff) as usize]
             ^ TABLES[6][(low >> 8 & 0xff) as usize]
@@ -82,7 +82,7 @@ fn crc32(crc: u32, bytes: &[u8]) -> u32 {
             ^ TABLES[1][chunk[6] as usize]
             ^ TABLES[0][chunk[7] as usize];
     }
-    for byte in chunks.remainder() {
+    for byte in rest {
         crc = crc >> 8 ^ TABLES[0][((crc ^ u32::from(*byte)) & 0xff) as usize];
     }
     !crc

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use libraft_rig::bench::{Answer, Folder, Members, Row, Usage};
-use libraft_rig::{poll, Process, TIMEOUT};
+use libraft_rig::{Process, TIMEOUT, poll};
 
 use super::context::Bench;
 use super::driver::{Load, Mode};

@@ -11,9 +11,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use libraft::internals::disk::{DirectWriter, Disk, File, FileSystem, OpenMode, BLOCK_BYTES};
-use libraft_rig::bench::Histogram;
+use libraft::internals::disk::{BLOCK_BYTES, DirectWriter, Disk, File, FileSystem, OpenMode};
 use libraft_rig::Process;
+use libraft_rig::bench::Histogram;
 
 use crate::program::own_program;
 use crate::result::CliResult;

@@ -1,7 +1,7 @@
 //! `raftctl bench`: measures three replicas on one host, and compares them with what the host can
 //! do without Raft (the *floor*).
 
-use libraft_rig::bench::{refuse_memory, Folder};
+use libraft_rig::bench::{Folder, refuse_memory};
 
 pub mod checksum;
 pub mod cluster;

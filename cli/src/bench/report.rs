@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use serde_json::{json, Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::context::Bench;
 use super::figures::{Figure, FigureSummary, Trend};

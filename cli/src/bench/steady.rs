@@ -6,8 +6,8 @@ use super::cluster::{BenchTransport, Cluster, Measured, Setup};
 use super::context::Bench;
 use super::driver::{Load, Mode};
 use super::figures::{
-    Figure, TurnResult, CPU, DEVICE, FLOOR, OF_FLOOR, P50, P50_OF_PLAIN, P99, P999, PLAIN_P50,
-    PLAIN_RATE, RATE, RATE_OF_PLAIN, REFUSED, WRITTEN,
+    CPU, DEVICE, FLOOR, Figure, OF_FLOOR, P50, P50_OF_PLAIN, P99, P999, PLAIN_P50, PLAIN_RATE,
+    RATE, RATE_OF_PLAIN, REFUSED, TurnResult, WRITTEN,
 };
 use super::report::{Report, ResultTable};
 use super::{floor, turns};

@@ -6,14 +6,14 @@
 
 use std::time::{Duration, Instant};
 
-use libraft_rig::bench::disk_mib_per_second;
 use libraft_rig::TIMEOUT;
+use libraft_rig::bench::disk_mib_per_second;
 
-use super::cluster::{BenchTransport, Cluster, Setup, MEMBERS};
+use super::cluster::{BenchTransport, Cluster, MEMBERS, Setup};
 use super::context::Bench;
 use super::driver::Load;
 use super::figures::{
-    TurnResult, CPU, DEVICE, DISK, FIRST, OF_DISK, P50, P99, P999, PAYLOAD, REFUSED, RESTORES,
+    CPU, DEVICE, DISK, FIRST, OF_DISK, P50, P99, P999, PAYLOAD, REFUSED, RESTORES, TurnResult,
     WORST, WRITTEN,
 };
 use super::report::{Report, ResultTable};

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use libraft::catalog::{Availability, CatalogGroup, CatalogRequest, PlacementPlanner};
 use libraft::Change;
+use libraft::catalog::{Availability, CatalogGroup, CatalogRequest, PlacementPlanner};
 use serde_json::json;
 
 use super::arguments::MoveArguments;
-use super::client::{is_on, CatalogClient};
+use super::client::{CatalogClient, is_on};
 use crate::ask::submit;
 use crate::batch;
 use crate::replace::{call, member, view, votes, wait_for_deletions};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use libraft::Code;
 use libraft::catalog::{
-    Availability, BackupSelection, CatalogGroup, CatalogRequest, RestoreAction, Zones, HANDLER_NAME,
+    Availability, BackupSelection, CatalogGroup, CatalogRequest, HANDLER_NAME, RestoreAction, Zones,
 };
 use libraft::internals::ControlClient;
-use libraft::Code;
 
 use crate::failure::NodeError;
 use crate::result::CliResult;

@@ -5,11 +5,11 @@ mod balance;
 pub mod client;
 
 use libraft::catalog::{CatalogGroup, CatalogRequest, GroupSpec};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 pub use self::arguments::CatalogSubcommand;
 
-use self::client::{is_on, CatalogClient};
+use self::client::{CatalogClient, is_on};
 use crate::result::CliResult;
 use crate::target::NodeTarget;
 use crate::text::{confirm, escaped, explain, listed, print_table, shown};
@@ -147,7 +147,9 @@ fn delete(target: &NodeTarget, group_id: u64, yes: bool) -> CliResult<()> {
         ));
     } else {
         say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
-        say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
+        say(
+            "Each of them deletes its log, its snapshots and its state for good. Only backups stay.",
+        );
     }
     if !yes && !confirm(&group_id.to_string())? {
         return Err("nothing was deleted".into());

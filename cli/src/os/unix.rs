@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::program::{own_program, SCRIPT};
+use crate::program::{SCRIPT, own_program};
 use crate::result::CliResult;
 
 /// Lets the process end quietly when the reader of its output has gone. Call this before any other

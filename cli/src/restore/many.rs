@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use libraft::Code;
 use libraft::catalog::{BackupSelection, CatalogRequest, GroupSpec, RestoreAction};
 use libraft::internals::control;
-use libraft::Code;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use super::begin::{begin, confirm_old_cluster_is_gone};
 use super::passed_over;
@@ -136,10 +136,10 @@ pub fn empty_group(catalog: &CatalogClient, group_id: u64) -> CliResult<CatalogR
             ..spec
         },
         Some((_, RestoreAction::Exists | RestoreAction::Begun(_))) => {
-            return Err(format!("group {group_id} exists, and is left as it is").into())
+            return Err(format!("group {group_id} exists, and is left as it is").into());
         }
         Some((_, RestoreAction::Fails(error))) if error.code == Code::GroupExists => {
-            return Err(error.into())
+            return Err(error.into());
         }
         _ => {
             let why = format!("no usable backup describes group {group_id}");

@@ -7,7 +7,7 @@ use clap::Args;
 use libraft::backup::Archive;
 use libraft::catalog::BackupSelection;
 use libraft::internals::control::{ControlRequest, GroupCommand};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::{ask, ask_leader, group_id};
 use crate::backups::NodeArchive;

@@ -1,7 +1,7 @@
 //! `raftctl leases` and `raftctl revoke-lease`.
 
 use libraft::store::{LeaseId, LeaseInfo};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::ask::attach;
 use crate::result::CliResult;

@@ -9,7 +9,7 @@ use libraft::{Code, Error, Store};
 use super::arguments::LockArguments;
 use crate::ask::attach;
 use crate::failure;
-use crate::os::{code_of_signal, ChildJob, Signals};
+use crate::os::{ChildJob, Signals, code_of_signal};
 use crate::result::CliResult;
 use crate::text::escaped;
 

@@ -9,10 +9,10 @@ use std::io::{IsTerminal, Read, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use libraft::Store;
 use libraft::store::{Event, EventKind, Item, Operation, OperationResult, Query, Txn, TxnResult};
 use libraft::store::{KeyRange, StoreStatus, VALUE_BYTES_MAX};
-use libraft::Store;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 pub use self::arguments::StoreSubcommand;
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use libraft::Group;
 use libraft_rig::TIMEOUT;
 
-use crate::cluster::{eventually, Cluster};
+use crate::cluster::{Cluster, eventually};
 
 const GROUPS: Range<u64> = 1..21;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cluster::{eventually, Cluster, CATALOG};
+use crate::cluster::{CATALOG, Cluster, eventually};
 use crate::page::{self, documented, without_numbers};
 
 #[test]

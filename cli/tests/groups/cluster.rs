@@ -14,7 +14,7 @@ use libraft::machine::{
 use libraft::{
     Bytes, Catalog, Group, GroupOptions, InitialMember, Machine, Node, NodeOptions, Storage,
 };
-use libraft_rig::{poll, Port, TIMEOUT};
+use libraft_rig::{Port, TIMEOUT, poll};
 use serde_json::Value;
 
 use crate::restore::Bucket;

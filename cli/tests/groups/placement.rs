@@ -5,7 +5,7 @@ use std::time::Duration;
 use libraft::catalog::GroupSpec;
 use serde_json::json;
 
-use crate::cluster::{eventually, Cluster, CATALOG};
+use crate::cluster::{CATALOG, Cluster, eventually};
 
 /// How many replicas each of the nodes 1 to 5 has.
 fn counts(cluster: &Cluster) -> [usize; 5] {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use libraft::{Code, Node, NodeOptions};
 use serde_json::json;
 
-use crate::cluster::{eventually, Cluster, CATALOG};
+use crate::cluster::{CATALOG, Cluster, eventually};
 
 const PAGE: &str = include_str!("../../../docs/runbooks/majority-is-lost.md");
 

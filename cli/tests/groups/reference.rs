@@ -6,7 +6,7 @@ use std::time::Duration;
 use libraft::{DirectoryStorage, GroupOptions, InitialMember, Store};
 use libraft_rig::TIMEOUT;
 
-use crate::cluster::{eventually, Cluster};
+use crate::cluster::{Cluster, eventually};
 use crate::generated;
 
 const INTRODUCTION: &str = "# Metrics

@@ -7,9 +7,9 @@ use std::time::SystemTime;
 use libraft::backup::Archive;
 use libraft::catalog::GroupSpec;
 use libraft::{Backup, Code, Error, GroupOptions, Result, Storage};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
-use crate::cluster::{eventually, Cluster, Register};
+use crate::cluster::{Cluster, Register, eventually};
 
 /// An archive that all nodes share.
 #[derive(Default)]

@@ -12,8 +12,8 @@ use libraft::store::{Operation, Txn};
 use libraft::{Code, DirectoryStorage, GroupOptions, NodeOptions, Store};
 use libraft_rig::TIMEOUT;
 
-use crate::cluster::{eventually, Cluster};
-use runbook::{shape, Evidence};
+use crate::cluster::{Cluster, eventually};
+use runbook::{Evidence, shape};
 
 const RUNBOOKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/runbooks");
 

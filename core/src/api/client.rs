@@ -10,14 +10,14 @@ use bytes::Bytes;
 
 use super::canceller::CallLimits;
 use super::control::{
-    decode, CallKind, Endpoints, GroupCall, MakeCall, ProposalAnswer, ProposalRequest, RoutedCall,
-    Router,
+    CallKind, Endpoints, GroupCall, MakeCall, ProposalAnswer, ProposalRequest, RoutedCall, Router,
+    decode,
 };
-use super::keyed::{KeyedCall, FIRST_PAUSE, PAUSE_MAX};
+use super::keyed::{FIRST_PAUSE, KeyedCall, PAUSE_MAX};
 use super::pending::Pending;
 use super::query_watch::{QuerySource, QueryWatch};
 use super::scheduler::Scheduler;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::options::GroupOptions;
 use crate::runtime::GeneratedKeys;
 use crate::types::change::Change;
@@ -188,11 +188,11 @@ impl Client {
         if !state.router.scheduler().is_forked() || is_closed.load(Ordering::Relaxed) {
             return forked.get().map_or(state, Client::state);
         }
-        if forked.get().is_none() {
-            if let Ok(client) = Client::of_directory(directory) {
-                // If another thread was faster, this one closes.
-                let _ = forked.set(client);
-            }
+        if forked.get().is_none()
+            && let Ok(client) = Client::of_directory(directory)
+        {
+            // If another thread was faster, this one closes.
+            let _ = forked.set(client);
         }
         forked.get().map_or(state, Client::state)
     }

@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 
 use futures_core::Stream;
 
-use crate::runtime::{is_library_thread, Subscription};
+use crate::runtime::{Subscription, is_library_thread};
 use crate::types::event::GroupEvent;
 
 /// The events of a group, in order: see [`Group::events`](crate::Group::events).

@@ -1,8 +1,8 @@
 //! A group on a node: propose entries, read, change the membership.
 
 use std::iter::once;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::canceller::CallLimits;

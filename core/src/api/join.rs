@@ -4,18 +4,18 @@
 //! Each step is an ordinary change, so it is safe to repeat, and any start continues the last one.
 //! Once the node has been a member, it asks for nothing but its vote.
 
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::client::Client;
-use super::control::{first, Endpoints, GroupCall, GroupDetails, Network, Router};
+use super::control::{Endpoints, GroupCall, GroupDetails, Network, Router, first};
 use super::group::Group;
 use super::node::{Node, Registration};
-use super::scheduler::{self, Scheduler, FOREVER};
+use super::scheduler::{self, FOREVER, Scheduler};
 use crate::options::GroupOptions;
 use crate::os::lock::Mutex;
-use crate::security::{generate_client_key, Credentials};
+use crate::security::{Credentials, generate_client_key};
 use crate::types::change::Change;
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::canceller::{CallLimits, Canceller, TimeoutReason};
 use super::group::Group;
 use crate::os::lock::{Condvar, Mutex};
-use crate::runtime::{is_library_thread, Callback, Cancel, NodeHandle, Timers};
+use crate::runtime::{Callback, Cancel, NodeHandle, Timers, is_library_thread};
 use crate::types::error::{Code, Error, Outcome, Result};
 
 /// A call that takes time. Choose how to get its result:

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::task::{ready, Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::canceller::Canceller;
-use super::client::{may_pass, Client};
+use super::client::{Client, may_pass};
 use super::group::Group;
 use super::pending::{InFlight, Pending};
 use super::scheduler::Scheduler;

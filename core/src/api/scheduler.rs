@@ -5,18 +5,18 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::future::Future;
 use std::mem::ManuallyDrop;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use async_task::Runnable;
 
-use super::pending::{Pending, WaitMode, STILL_RUNNING};
+use super::pending::{Pending, STILL_RUNNING, WaitMode};
 use crate::os::lock::Mutex;
-use crate::runtime::{is_library_thread, Callback, Lane, TimerId, Timers};
+use crate::runtime::{Callback, Lane, TimerId, Timers, is_library_thread};
 use crate::types::error::{Code, Error, Result};
 
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
@@ -278,10 +278,10 @@ impl Future for SleepFuture {
 
 impl Drop for SleepFuture {
     fn drop(&mut self) {
-        if let Some(id) = self.id {
-            if !self.timers.is_forked() {
-                self.timers.cancel(id);
-            }
+        if let Some(id) = self.id
+            && !self.timers.is_forked()
+        {
+            self.timers.cancel(id);
         }
     }
 }

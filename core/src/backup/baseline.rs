@@ -9,7 +9,7 @@ use super::names::{BackupChain, BackupPath};
 use super::{Archive, BackupManifest, ChainTip};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Uuid, FEATURE_LEVEL_INCREMENTS};
+use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, GroupId, Index, Uuid};
 
 #[derive(Default)]
 pub(crate) struct BackupBaseline {

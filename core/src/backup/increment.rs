@@ -14,13 +14,13 @@ use super::listing::ArchiveListing;
 use super::names::{ArchiveObject, BackupChain, BackupPath};
 use super::objects::ChainObjects;
 use super::{Archive, BackupManifest, BackupOrigin, Proceed};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::memory::Buffer;
 use crate::replica::AppliedLog;
 use crate::snapshot::compression::compress;
 use crate::snapshot::{Block, Manifest, SnapshotPoint};
 use crate::types::error::{Code, Result};
-use crate::types::ids::{Index, Term, FEATURE_LEVEL_INCREMENTS};
+use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index, Term};
 
 /// Limit on the entries of one increment, unless it has only one, and on its blocks.
 const INCREMENT_BYTES: usize = 8 << 20;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::names::{resembles_manifest, ArchiveObject, BackupChain, BackupPath};
+use super::names::{ArchiveObject, BackupChain, BackupPath, resembles_manifest};
 use crate::snapshot::block::BlockHash;
 use crate::types::charter::Generation;
 use crate::types::ids::{Index, Uuid};

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::names::BackupPath;
 use super::Backup;
-use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
+use super::names::BackupPath;
+use crate::diagnostics::printable::{NAME_BYTES_MAX, printable};
 use crate::directory::CLUSTER_BYTES_MAX;
 use crate::machine::MachineKind;
 use crate::replica::Membership;
 use crate::snapshot::{Block, Manifest};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Uuid, FEATURE_LEVEL};
+use crate::types::ids::{FEATURE_LEVEL, Uuid};
 
 const MAGIC: &[u8; 8] = b"raft-bak";
 /// The newest format version, which is that of an increment.
@@ -115,11 +115,7 @@ impl BackupManifest {
 
     /// The blocks that are objects of the chain.
     pub(super) fn stored_blocks(&self) -> &[Block] {
-        if self.inline_block.is_empty() {
-            &self.snapshot.blocks
-        } else {
-            &[]
-        }
+        if self.inline_block.is_empty() { &self.snapshot.blocks } else { &[] }
     }
 
     pub(crate) fn membership(&self) -> Membership {

@@ -34,11 +34,11 @@ pub(crate) use baseline::BackupBaseline;
 pub(crate) use increment::{ChainTip, Extension};
 pub(crate) use listing::ArchiveListing;
 pub(crate) use manifest::{BackupManifest, BackupOrigin};
-pub(crate) use names::{is_acknowledgement, BackupChain, BackupPath, ROOT};
+pub(crate) use names::{BackupChain, BackupPath, ROOT, is_acknowledgement};
 pub(crate) use point::RestorePoint;
 pub(crate) use retention::{Retention, VerificationCache};
 pub use verification::{list, verify};
-pub(crate) use writer::{confirm, BackupWriter};
+pub(crate) use writer::{BackupWriter, confirm};
 
 /// Fails if the work has been cancelled. It is called before each block.
 pub(crate) type Proceed<'a> = &'a dyn Fn() -> crate::types::error::Result<()>;

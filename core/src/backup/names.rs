@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use crate::snapshot::block::BlockHash;
-use crate::types::charter::{generation_of, Generation};
+use crate::types::charter::{Generation, generation_of};
 use crate::types::ids::{GroupId, Index, Uuid};
 
 /// The folder of all objects. No snapshot is in it, so one storage can hold both.

@@ -5,9 +5,9 @@ use super::names::{ArchiveObject, BackupChain, BackupPath};
 use super::{Archive, BackupManifest, Proceed};
 use crate::os::memory::Buffer;
 use crate::security::BackupKey;
+use crate::snapshot::Block;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::compression::unpack;
-use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
 

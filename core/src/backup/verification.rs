@@ -8,8 +8,8 @@ use super::names::{BackupChain, BackupPath};
 use super::point::ending_at;
 use super::{Archive, Backup};
 use crate::os::memory::Buffer;
-use crate::snapshot::block::BlockHash;
 use crate::snapshot::Block;
+use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
 

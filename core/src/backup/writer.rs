@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::names::BackupPath;
 use super::{Archive, Backup, BackupBaseline, BackupManifest, BackupOrigin, ChainTip};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::security::BackupKey;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::compression::compress;
@@ -17,8 +17,8 @@ use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::BlockSink;
 use crate::snapshot::{Block, Manifest, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Uuid, FEATURE_LEVEL_COMPRESSION};
-use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
+use crate::types::ids::{FEATURE_LEVEL_COMPRESSION, Uuid};
+use crate::types::storage::{OBJECT_BYTES_MAX, Storage};
 
 /// A longer block is split, because it may not fit into an object once it is encrypted.
 const BLOCK_BYTES_MAX: usize = OBJECT_BYTES_MAX - BackupKey::OVERHEAD_BYTES;

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::due::DueQueue;
-use super::machine::{entry_of, outcome_of, AppliedCatalog};
+use super::machine::{AppliedCatalog, entry_of, outcome_of};
 use super::planner::{Availability, PlacementPlanner, Zones};
 use super::state::{CatalogCommand, GroupRecord};
 use super::transit::{ReplicasInTransit, TRANSIT_LENGTH_MAX};
 use crate::api::control::Surveyor;
 use crate::os::lock::Mutex;
 use crate::runtime::{HealthReport, NodeHandle};
-use crate::store::waiting::{detach, unless, Deadline, Latch};
-use crate::types::charter::{generation_of, Generation, Lineage, Site};
+use crate::store::waiting::{Deadline, Latch, detach, unless};
+use crate::types::charter::{Generation, Lineage, Site, generation_of};
 use crate::{
     Change, ChangeKind, Code, Error, Group, GroupId, Member, MemberRole, Metric, NodeId, Problem,
     ProblemKind, Result, Scheduler, Storage, Uuid,

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use super::agent::{Agent, TaskKind};
 use super::state::CatalogCommand;
 use crate::backup::{Archive, Backup, RestorePoint};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::runtime::Lane;
 use crate::store::waiting::unless;
-use crate::types::charter::{Generation, GENERATION_MAX};
+use crate::types::charter::{GENERATION_MAX, Generation};
 use crate::{Code, Error, GroupId, Pending, ProblemKind, Result, Role};
 
 /// No clock and no archive may claim a higher generation, or they could use all of them up.

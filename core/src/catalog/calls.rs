@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::agent::{Agent, WaitCondition};
 use super::creation::CreationIntent;
-use super::group::{checked, CatalogGroup, GroupSpec};
+use super::group::{CatalogGroup, GroupSpec, checked};
 use super::placement::is_loading;
 use super::planner::{Availability, Zones};
 use super::restore::{BackupSelection, RestoreAction};
@@ -123,7 +123,7 @@ impl Agent {
                 vec![self.create(spec, CreationIntent::Restore).await?]
             }
             CatalogRequest::PlanRestore(selection) => {
-                return Ok(encode(&self.plan_restore(selection).await?))
+                return Ok(encode(&self.plan_restore(selection).await?));
             }
             CatalogRequest::Move { group_id, from, to } => {
                 vec![self.replace(group_id, from, to).await?]
@@ -172,7 +172,7 @@ impl Agent {
                 (Some(position), false) => members[position] = to,
                 // The call is repeated.
                 (None, true) if record.is_on(from) || self.site_of(from).is_ok() => {
-                    return Ok(None)
+                    return Ok(None);
                 }
                 (Some(_), true) => {
                     let message = format!("node {to} is a member of group {id} already");

@@ -7,9 +7,9 @@ use std::sync::OnceLock;
 
 use super::agent::{Agent, WaitCondition};
 use super::archive::{ArchivedGroup, CLOCK_GENERATION_MAX};
-use super::group::{checked, CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
+use super::group::{CatalogGroup, DATA_BYTES_MAX, GroupSpec, MEMBERS_MAX, checked};
 use super::state::{CatalogCommand, GroupRecord};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::charter::{Charter, Generation, Site};
 use crate::{Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
 

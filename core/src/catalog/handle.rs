@@ -15,7 +15,7 @@ use super::replicas::{Factory, Replicas};
 use super::stores::StoreFactory;
 use crate::runtime::ProgramHandler;
 use crate::store::command::MACHINE_VERSION;
-use crate::store::waiting::{detach, unless, Deadline};
+use crate::store::waiting::{Deadline, detach, unless};
 use crate::{
     Change, Code, Error, Group, GroupId, GroupOptions, Machine, Node, NodeId, Pending,
     Registration, Result,
@@ -266,7 +266,7 @@ fn add_handlers(
         Ok(match role {
             crate::ClientRole::Admin => scheduler.spawn(work),
             _ if Arc::strong_count(&reads) > READS_MAX => {
-                return Err(Error::rejected(Code::Busy, "too many clients read the catalog"))
+                return Err(Error::rejected(Code::Busy, "too many clients read the catalog"));
             }
             _ => {
                 let counted = reads.clone();

@@ -79,7 +79,7 @@ mod group;
 #[doc(hidden)]
 pub use calls::{CatalogRequest, HANDLER_NAME};
 pub use group::{
-    CatalogGroup, DeferredFactory, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX,
+    CatalogGroup, DATA_BYTES_MAX, DeferredFactory, GroupFactory, GroupSpec, MEMBERS_MAX,
 };
 pub use handle::Catalog;
 #[cfg(feature = "internals")]

@@ -26,10 +26,10 @@ use super::group::{CatalogGroup, DeferredFactory};
 use super::state::{CatalogCommand, CatalogState, Eviction, GroupRecord};
 use super::stores::StoreFactory;
 use super::{placement, probe, survey};
-use crate::deliberate::{is_on, Bug};
-use crate::machine::{call_program, MachineError, MachineResult, Reply};
+use crate::deliberate::{Bug, is_on};
+use crate::machine::{MachineError, MachineResult, Reply, call_program};
 use crate::os::lock::Mutex;
-use crate::store::waiting::{detach, unless, Latch};
+use crate::store::waiting::{Latch, detach, unless};
 use crate::types::charter::{Charter, Evicted, Generation};
 use crate::{
     Code, Error, Events, Group, GroupId, GroupOptions, Index, Machine, Pending, Problem,

@@ -116,7 +116,7 @@ impl Agent {
                 match newest.await? {
                     Some(backup) if backup.generation == 0 => return Ok(RestoreAction::Ordinary),
                     Some(_) if archived.are_leftovers && named.is_none() => {
-                        return Ok(RestoreAction::Leftover)
+                        return Ok(RestoreAction::Leftover);
                     }
                     Some(backup) if archived.has_backups => backup,
                     _ if archived.has_backups => return Ok(RestoreAction::OnlyLater),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::group::CatalogGroup;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::charter::{Charter, Generation, Site};
 use crate::{Bytes, GroupId, Index, NodeId};
 

@@ -1,7 +1,7 @@
 //! The factory of a catalog whose groups are all stores.
 
 use super::group::CatalogGroup;
-use crate::store::{absolute, delete_file, NewMember};
+use crate::store::{NewMember, absolute, delete_file};
 use crate::{GroupOptions, Machine, Node, Result};
 
 /// A store whose `data` begins with this stays in memory.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::agent::{Agent, TaskKind};
 use super::state::{CatalogCommand, GroupRecord};
 use crate::api::control::HeldId;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{join_all, unless};
 use crate::transport::BACKOFF_MAX_MS;

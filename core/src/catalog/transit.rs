@@ -75,7 +75,7 @@ impl ReplicasInTransit {
         now: Instant,
     ) -> BTreeSet<GroupId> {
         let node_id = node.identity().node_id;
-        let is_arriving = |(&group_id, given): &(&GroupId, &AssignedReplica)| {
+        let is_arriving = |&(&group_id, given): &(&GroupId, &AssignedReplica)| {
             let Some(PendingArrival { since, is_move }) = given.arrival else { return false };
             let is_recent = now.saturating_duration_since(since) < TRANSIT_LENGTH_MAX;
             // A transfer takes as long as it must. The leader reports one that has stalled.

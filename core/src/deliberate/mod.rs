@@ -335,8 +335,8 @@ pub(crate) use switch::is_on;
 #[cfg(feature = "deliberate-bugs")]
 mod switch {
     use std::io::Write;
-    use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
     use std::sync::Once;
+    use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
     use super::Bug;
 

@@ -5,12 +5,12 @@
 //! installs a subscriber of its own.
 
 use std::cell::Cell;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use tracing_core::field::{Field, Visit};
-use tracing_core::{span, Event, Interest, Level, LevelFilter, Metadata, Subscriber};
+use tracing_core::{Event, Interest, Level, LevelFilter, Metadata, Subscriber, span};
 
 use crate::diagnostics::printable::printable;
 use crate::os::lock::RwLock;
@@ -153,11 +153,7 @@ thread_local! {
 impl Subscriber for HookSubscriber {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         // `set_log_listener` rebuilds this cache whenever the level changes.
-        if self.enabled(metadata) {
-            Interest::always()
-        } else {
-            Interest::never()
-        }
+        if self.enabled(metadata) { Interest::always() } else { Interest::never() }
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 use std::sync::atomic::Ordering;
 
-use super::counters::{Counters, Histogram, BOUNDS_US};
+use super::counters::{BOUNDS_US, Counters, Histogram};
 use super::overview::{GroupCounts, GroupOverview, Overview};
 use crate::types::error::Code;
 use crate::types::ids::NodeId;

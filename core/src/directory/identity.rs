@@ -170,7 +170,7 @@ impl DirectoryIdentity {
             .ok_or_else(|| damaged(FIXED_BYTES - 2, "the length of the cluster's name is wrong"))?;
         let cluster = std::str::from_utf8(cluster)
             .map_err(|_| damaged(FIXED_BYTES, "the cluster's name is not UTF-8"))?;
-        let opening = |bytes: &[u8]| DirectoryOpening {
+        let opening = |bytes: &[u8; OPENING_BYTES]| DirectoryOpening {
             number: u64::from_le_bytes(array(bytes, 0)),
             position: u64::from_le_bytes(array(bytes, 8)),
         };
@@ -180,7 +180,7 @@ impl DirectoryIdentity {
             boot_counter: u64::from_le_bytes(array(body, 20)),
             incarnation: Uuid(array(body, 28)),
             format_version,
-            openings: openings.chunks_exact(OPENING_BYTES).map(opening).collect(),
+            openings: openings.as_chunks().0.iter().map(opening).collect(),
         })
     }
 }

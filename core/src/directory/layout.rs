@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use super::identity::{DirectoryIdentity, CLUSTER_BYTES_MAX, FILE, FORMAT_VERSION, NEW_FILE};
-use crate::deliberate::{is_on, Bug};
+use super::identity::{CLUSTER_BYTES_MAX, DirectoryIdentity, FILE, FORMAT_VERSION, NEW_FILE};
+use crate::deliberate::{Bug, is_on};
 use crate::disk::Disk;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};

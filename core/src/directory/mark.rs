@@ -55,10 +55,11 @@ impl Mark {
     /// The error that stops the node and fails every later start.
     pub fn refusal(self, data: &dyn Disk) -> Error {
         let (code, advice) = match self {
-            Mark::Copied { .. } => {
-                (Code::DirectoryInUse, "Leave the other process running, and do not start this one. If the other one is gone, this \
-                 directory may lack what it acknowledged. ")
-            }
+            Mark::Copied { .. } => (
+                Code::DirectoryInUse,
+                "Leave the other process running, and do not start this one. If the other one is gone, this \
+                 directory may lack what it acknowledged. ",
+            ),
             Mark::Lost { .. } => (
                 Code::WrongIdentity,
                 "It may have writes that the recovered groups lack: keep a copy. ",

@@ -20,7 +20,7 @@
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use crate::disk::{sync_name, Disk, FileSystem, Overlay};
+use crate::disk::{Disk, FileSystem, Overlay, sync_name};
 use crate::log::with_reserve;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
@@ -36,9 +36,9 @@ mod recoveries;
 mod user;
 
 pub use identity::{
-    DirectoryIdentity, DirectoryOpening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX,
+    CLUSTER_BYTES_MAX, DirectoryIdentity, DirectoryOpening, FORMAT_VERSION, OPENINGS_MAX,
 };
-pub use layout::{check_snapshot_owner, claim, DirectoryClaim};
+pub use layout::{DirectoryClaim, check_snapshot_owner, claim};
 pub use mark::Mark;
 pub(crate) use presence::Presence;
 pub use receipt::{Receipt, Secret};
@@ -125,7 +125,7 @@ impl Directory {
         // Taking the locks writes, and a directory of another format must stay as it is.
         match DirectoryIdentity::find(&*access.disk(&path)) {
             Err(error) if matches!(error.code, Code::NewerFormat | Code::Unsupported) => {
-                return Err(error)
+                return Err(error);
             }
             _ => {}
         }

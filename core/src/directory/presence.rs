@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::identity::{DirectoryIdentity, FILE};
 use super::lock::FILE as LOCK_FILE;
-use crate::disk::{is_replaced, Disk, File, OpenMode};
+use crate::disk::{Disk, File, OpenMode, is_replaced};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;

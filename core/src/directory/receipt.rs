@@ -9,7 +9,7 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 
-use super::identity::{delete_file, replace_file, DirectoryOpening};
+use super::identity::{DirectoryOpening, delete_file, replace_file};
 use crate::disk::{Disk, OpenMode};
 use crate::types::error::{Error, Result};
 

@@ -43,7 +43,8 @@ impl Recoveries {
 
     /// Replaces the file atomically and durably. The caller has locked the directory.
     pub(crate) fn store(&self, data: &dyn Disk) -> Result<()> {
-        let mut bytes = postcard::to_extend(self, MAGIC.to_vec())
+        let mut bytes = MAGIC.to_vec();
+        postcard::to_extend(self, &mut bytes)
             .map_err(|error| Error::rejected(Code::Internal, error.to_string()))?;
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         replace_file(data, Path::new(""), FILE, &bytes)

@@ -4,7 +4,7 @@
 //! is trusted: one that is impossible, or a panic, becomes an error.
 
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Component, Path};
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
-use crate::os::memory::{Pages, HUGE_PAGE_BYTES};
+use crate::os::memory::{HUGE_PAGE_BYTES, Pages};
 
 /// Direct I/O needs offsets, lengths and addresses that are multiples of this.
 pub const BLOCK_BYTES: usize = 4096;

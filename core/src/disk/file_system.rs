@@ -295,11 +295,9 @@ mod tests {
         disk.create_dir(Path::new("folder")).unwrap();
         fs::write(root.join("victim"), "precious").unwrap();
         std::os::unix::fs::symlink(root.join("victim"), root.join("link")).unwrap();
-        assert!(std::process::Command::new("mkfifo")
-            .arg(root.join("pipe"))
-            .status()
-            .unwrap()
-            .success());
+        assert!(
+            std::process::Command::new("mkfifo").arg(root.join("pipe")).status().unwrap().success()
+        );
         for (name, reason) in [("link", "symbolic link"), ("pipe", "not a regular file")] {
             for mode in [OpenMode::Read, OpenMode::ReadWrite] {
                 let error = disk.open(Path::new(name), mode).err().unwrap();

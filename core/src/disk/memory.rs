@@ -189,11 +189,7 @@ impl DiskState {
     fn require_folder(&self, path: &Path) -> io::Result<()> {
         let is_folder =
             path.as_os_str().is_empty() || self.names.get(path) == Some(&MemoryEntry::Folder);
-        if is_folder {
-            Ok(())
-        } else {
-            Err(io::ErrorKind::NotFound.into())
-        }
+        if is_folder { Ok(()) } else { Err(io::ErrorKind::NotFound.into()) }
     }
 
     fn folders(&self) -> Vec<PathBuf> {

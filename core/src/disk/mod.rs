@@ -15,7 +15,7 @@ pub mod memory;
 mod overlay;
 
 pub(crate) use adapted::AdaptedDisk;
-pub use direct::{DirectWriter, BLOCK_BYTES};
+pub use direct::{BLOCK_BYTES, DirectWriter};
 pub use file_system::FileSystem;
 pub(crate) use file_system::{open_regular, sync_folder, sync_name};
 pub use memory::MemoryDisk;

@@ -61,7 +61,7 @@ impl Disk for Overlay {
             OpenMode::Read => return Ok(self.file(&names, path)?),
             OpenMode::ReadWrite | OpenMode::Direct => self.file(&names, path)?,
             OpenMode::CreateNew if self.has(&names, path)? => {
-                return Err(ErrorKind::AlreadyExists.into())
+                return Err(ErrorKind::AlreadyExists.into());
             }
             OpenMode::CreateNew => PatchedFile::over(None)?,
         };

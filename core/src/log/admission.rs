@@ -1,7 +1,7 @@
 //! Decides whether there is room for more entries.
 
-use super::batch::BLOCK_BYTES;
 use super::Log;
+use super::batch::BLOCK_BYTES;
 use crate::types::error::{Code, Error};
 
 /// Whether a log currently accepts entries.

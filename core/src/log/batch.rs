@@ -1,7 +1,7 @@
 //! A batch: frames that are written and synced together. Its checksum covers those of the frames,
 //! so recovery finds the whole batch or none of it, and the writer reads each byte only once.
 
-use super::codec::{intact_frame, put_frame, FieldReader, FrameOf, FRAME_HEADER_BYTES};
+use super::codec::{FRAME_HEADER_BYTES, FieldReader, FrameOf, intact_frame, put_frame};
 use super::record::Lsn;
 use super::summary::SegmentSummary;
 use crate::types::chain::{ByteChain, ChainPosition};

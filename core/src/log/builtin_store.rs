@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::checkpoint::{
-    is_chunk_key, is_later_part, space_for, CheckpointState, KeyBounds, KeyValueStore, Visit,
-    WriteBatch,
+    CheckpointState, KeyBounds, KeyValueStore, Visit, WriteBatch, is_chunk_key, is_later_part,
+    space_for,
 };
 use super::generation::{self, CheckpointFolder};
 use super::segment::CheckpointMark;
@@ -70,10 +70,10 @@ impl Digests {
 
     /// The digest of the tree as it is now.
     fn current(&mut self, tree: &dyn KeyValueStore) -> Result<u64> {
-        if !self.is_uncertain {
-            if let Some(last) = self.since_sync.last() {
-                return Ok(*last);
-            }
+        if !self.is_uncertain
+            && let Some(last) = self.since_sync.last()
+        {
+            return Ok(*last);
         }
         let digest = digest_of(tree)?;
         self.since_sync.push(digest);

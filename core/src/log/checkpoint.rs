@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::codec::{put_entries, take_entries, FieldReader};
+use super::codec::{FieldReader, put_entries, take_entries};
 use super::record::{LogId, Lsn};
 use crate::types::chain::ByteChain;
 use crate::types::error::{Error, Result};
@@ -291,11 +291,7 @@ pub(super) fn chunk_at(
     let Some(first) = found else { return Ok(None) };
     let bytes = Bytes::from(bytes);
     let intact = bytes.len() > 4 && crc32c::crc32c(&bytes[4..]).to_le_bytes() == bytes[..4];
-    if intact {
-        Ok(Some((first, bytes.slice(4..))))
-    } else {
-        Err(wrong())
-    }
+    if intact { Ok(Some((first, bytes.slice(4..)))) } else { Err(wrong()) }
 }
 
 /// Deletes the chunks of a group whose first index is in `low..high`, without reading them.
@@ -321,10 +317,10 @@ pub(super) fn compact_chunks(
     last: Index,
 ) -> Result<()> {
     let mut newest = chunk_start(store, log_id, compacted.saturating_add(1))?;
-    if compacted < last {
-        if let Some(kept) = newest {
-            newest = chunk_start(store, log_id, kept.saturating_sub(1))?;
-        }
+    if compacted < last
+        && let Some(kept) = newest
+    {
+        newest = chunk_start(store, log_id, kept.saturating_sub(1))?;
     }
     if let Some(newest) = newest {
         delete_chunks(changes, log_id, 0, newest.saturating_add(1));

@@ -8,16 +8,16 @@ use raft::eraftpb::Entry;
 
 use super::assembly::{Assembled, RawRecord, RecordAssembler};
 use super::checkpoint::{
-    compact_chunks, damaged, delete_chunks, group_key, put_chunk, row_crc, truncate_chunks,
-    CheckpointState, KeyValueStore, WriteBatch, BATCH_ROWS, STATE_KEY,
+    BATCH_ROWS, CheckpointState, KeyValueStore, STATE_KEY, WriteBatch, compact_chunks, damaged,
+    delete_chunks, group_key, put_chunk, row_crc, truncate_chunks,
 };
 use super::codec::{
-    decode_change, frames, take_entries, DecodedRecord, EntriesHeader, JournalFrame,
+    DecodedRecord, EntriesHeader, JournalFrame, decode_change, frames, take_entries,
 };
 use super::journal::LiveSegment;
 use super::record::{LogId, Lsn, RecoveredGroup};
 use super::segment::{Scanner, SegmentFile};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::error::Result;
 use crate::types::ids::Index;
 

@@ -5,7 +5,7 @@ use raft::eraftpb::{Entry, EntryType};
 
 use super::record::{HardState, LogId, Lsn, Record};
 use crate::types::chain::{ByteChain, SHARED_BYTES_MIN};
-use crate::types::ids::{GroupId, Index, RaftId, Term, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{GroupId, Index, NUMBER_LIMIT, RaftId, Term, Uuid};
 
 /// The header of every frame: checksum, length of the payload, position, log id, kind and part.
 pub(super) const FRAME_HEADER_BYTES: usize = 26;

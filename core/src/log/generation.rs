@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::checkpoint::{
-    damaged, space_for, CheckpointState, KeyValueStore, WriteBatch, BATCH_ROWS, STATE_KEY,
+    BATCH_ROWS, CheckpointState, KeyValueStore, STATE_KEY, WriteBatch, damaged, space_for,
 };
 use super::record::Lsn;
 use super::segment::CheckpointMark;

@@ -5,14 +5,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::batch::{BatchHeader, JournalBatch, BATCH_HEADER_BYTES, BLOCK_BYTES};
-use super::codec::{frame_length, parse_frame, FramePart, FRAME_HEADER_BYTES};
+use super::batch::{BATCH_HEADER_BYTES, BLOCK_BYTES, BatchHeader, JournalBatch};
+use super::codec::{FRAME_HEADER_BYTES, FramePart, frame_length, parse_frame};
 use super::index::{FrameAt, GroupIndex, RecordLocation};
 use super::newest::{NewestFile, NewestSegment};
 use super::record::Lsn;
 use super::segment::{CheckpointMark, Segment, SegmentFile, SegmentFiles, SegmentHeader};
 use super::summary::SegmentSummary;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::disk::DirectWriter;
 use crate::types::error::{Code, Error, Result};
 
@@ -60,11 +60,7 @@ impl PendingRecords {
     }
 
     pub fn bytes(&self) -> u64 {
-        if self.is_empty() {
-            0
-        } else {
-            self.batch.bytes.len() as u64
-        }
+        if self.is_empty() { 0 } else { self.batch.bytes.len() as u64 }
     }
 }
 
@@ -151,13 +147,13 @@ impl Barrier {
     pub fn run(mut self) -> FinishedBarrier {
         let result = self.writer.write(&mut self.pending);
         let mut finished = FinishedBarrier { writer: self.writer, pending: self.pending, result };
-        if self.is_sealed {
-            if let Some(lsn) = finished.durable_lsn() {
-                assert!(lsn > finished.writer.newest.sealed_lsn, "a seal follows the last one");
-                // The loss of the seal itself is harmless.
-                finished.writer.newest.sealed_lsn = lsn - 1;
-                finished.writer.newest_file.note_seal(finished.writer.newest);
-            }
+        if self.is_sealed
+            && let Some(lsn) = finished.durable_lsn()
+        {
+            assert!(lsn > finished.writer.newest.sealed_lsn, "a seal follows the last one");
+            // The loss of the seal itself is harmless.
+            finished.writer.newest.sealed_lsn = lsn - 1;
+            finished.writer.newest_file.note_seal(finished.writer.newest);
         }
         finished
     }

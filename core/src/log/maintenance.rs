@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::Log;
 use super::checkpoint::CheckpointState;
 use super::checkpointer::CheckpointPlan;
 use super::journal::LiveSegment;
@@ -12,8 +13,7 @@ use super::maintenance_job::{
 use super::reclaim::Reclaim;
 use super::record::{EntryDeletion, Lsn};
 use super::segment::SegmentFile;
-use super::Log;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::error::{Code, Error, Result};
 
 /// The checkpoint is renewed when its excess bytes exceed this, or earlier if space is short.
@@ -487,10 +487,10 @@ impl Log {
             MaintenanceResult::Deleted(_, Ok(())) | MaintenanceResult::Measured => {}
         }
         // Any other failure to resize the reserve holds nothing up: the next job tries again.
-        if let Some(error) = finished.resized.err().filter(|error| error.code == Code::NoSpace) {
-            if !before.has_run_out {
-                self.back_off(error);
-            }
+        if let Some(error) = finished.resized.err().filter(|error| error.code == Code::NoSpace)
+            && !before.has_run_out
+        {
+            self.back_off(error);
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::{damaged, space_for, CheckpointState, KeyValueStore};
+use super::checkpoint::{CheckpointState, KeyValueStore, damaged, space_for};
 use super::checkpointer::CheckpointPlan;
 use super::reclaim;
 use super::record::{EntryDeletion, Lsn};

@@ -8,7 +8,7 @@ use super::batch::BLOCK_BYTES;
 use super::codec::FieldReader;
 use super::record::Lsn;
 use super::segment::JOURNAL_FOLDER;
-use crate::disk::{is_replaced, Disk, File, OpenMode};
+use crate::disk::{Disk, File, OpenMode, is_replaced};
 use crate::types::error::{Code, Error, Result};
 
 const FILE: &str = "newest";

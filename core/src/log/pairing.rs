@@ -152,7 +152,7 @@ pub(super) fn check(
         FoundOwner::Nothing => LogOpening::NONE,
         FoundOwner::OtherData => return Err(has_other_data(disk)),
         FoundOwner::Owner(row) if row.owner != *owner => {
-            return Err(foreign(disk, &row.owner, owner))
+            return Err(foreign(disk, &row.owner, owner));
         }
         FoundOwner::Owner(row) => row.opening,
     };

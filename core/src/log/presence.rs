@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use super::Log;
 use super::checkpoint::KeyValueStore;
 use super::newest::NewestFile;
 use super::segment::{FoundHeader, SegmentFile, SegmentFiles, SegmentHeader};
-use super::Log;
 use crate::disk::is_replaced;
 use crate::types::error::{Error, Result};
 

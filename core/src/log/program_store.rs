@@ -2,15 +2,15 @@
 //! directory, so the log first verifies that the two belong together: see `pairing.rs`.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::checkpoint::{damaged, CheckpointState, KeyValueStore, Visit, WriteBatch, STATE_KEY};
-use super::pairing::{self, FoundOwner, LogOpening, OwnerRow, Pairing, StoreOwner, OWNER_KEY};
+use super::checkpoint::{CheckpointState, KeyValueStore, STATE_KEY, Visit, WriteBatch, damaged};
+use super::pairing::{self, FoundOwner, LogOpening, OWNER_KEY, OwnerRow, Pairing, StoreOwner};
 use super::recovery::{self, RecoveredLog};
 use super::segment::CheckpointMark;
 use crate::disk::Disk;
-use crate::types::checkpoint_store::{guarded, CheckpointStore};
+use crate::types::checkpoint_store::{CheckpointStore, guarded};
 use crate::types::error::{Code, Error, Result};
 
 /// The store may be on the log's disk, so the log leaves as much room for it as for sled.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use super::checkpoint::{chunk_at, damaged, KeyValueStore};
-use super::codec::{check_frame, take_entries, RecordKind, FRAME_HEADER_BYTES};
+use super::checkpoint::{KeyValueStore, chunk_at, damaged};
+use super::codec::{FRAME_HEADER_BYTES, RecordKind, check_frame, take_entries};
 use super::index::{EntryLocation, EntryRun, FrameAt, GroupIndex, RecordLocation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;

@@ -6,13 +6,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use super::Log;
 use super::checkpoint::{
-    compact_chunks, damaged, group_key, space_for, CheckpointState, KeyValueStore, WriteBatch,
+    CheckpointState, KeyValueStore, WriteBatch, compact_chunks, damaged, group_key, space_for,
 };
 use super::maintenance_job::{Checkpointed, MaintenanceWork};
 use super::record::{EntryDeletion, LogId, Lsn, RecoveredGroup};
 use super::segment::SegmentFiles;
-use super::Log;
 use crate::types::error::Result;
 use crate::types::ids::Index;
 
@@ -80,11 +80,11 @@ impl Log {
         }
         // The others go first, because a checkpoint that is already planned may add entries that
         // are to be deleted.
-        if self.maintenance.reclaim.turn == ReclaimTurn::Others {
-            if let Some(work) = other(self) {
-                self.maintenance.reclaim.turn = ReclaimTurn::Reclaim;
-                return Some(work);
-            }
+        if self.maintenance.reclaim.turn == ReclaimTurn::Others
+            && let Some(work) = other(self)
+        {
+            self.maintenance.reclaim.turn = ReclaimTurn::Reclaim;
+            return Some(work);
         }
         self.maintenance.reclaim.turn = ReclaimTurn::Others;
         Some(MaintenanceWork::Reclaim(self.due_deletions().collect()))
@@ -118,11 +118,11 @@ pub(super) fn run(
     let state = CheckpointState::read(store)?
         .ok_or_else(|| damaged(store, "its progress row is missing"))?;
     let mut done = 0;
-    if let Some(last) = deletions.last() {
-        if files.available_bytes()? >= space_for(0, store.spare_bytes()) {
-            delete(store, state.checkpointed_lsn, deletions)?;
-            done = last.lsn;
-        }
+    if let Some(last) = deletions.last()
+        && files.available_bytes()? >= space_for(0, store.spare_bytes())
+    {
+        delete(store, state.checkpointed_lsn, deletions)?;
+        done = last.lsn;
     }
     store.collect_garbage(files.available_bytes()?)?;
     Ok((done, state))

@@ -7,21 +7,21 @@ use std::sync::Arc;
 use super::assembly::{Assembled, RawRecord, RecordAssembler};
 use super::batch::{BATCH_HEADER_BYTES, BLOCK_BYTES};
 use super::checkpoint::{
-    chunk_at, damaged, group_key, log_id_in, row_crc, CheckpointState, KeyValueStore,
+    CheckpointState, KeyValueStore, chunk_at, damaged, group_key, log_id_in, row_crc,
 };
 use super::codec::{
-    self, decode_change, entries_header, frames, DecodedRecord, JournalFrame, RecordKind,
+    self, DecodedRecord, JournalFrame, RecordKind, decode_change, entries_header, frames,
 };
 use super::index::{FrameAt, GroupIndex, RecordLocation};
 use super::journal::LiveSegment;
 use super::newest::NewestSegment;
 use super::record::{EntryDeletion, LogId, Lsn, RecoveredGroup};
 use super::segment::{
-    CheckpointMark, FoundHeader, Scanner, Segment, SegmentFile, SegmentFiles, UnreadableSegment,
-    JOURNAL_FOLDER,
+    CheckpointMark, FoundHeader, JOURNAL_FOLDER, Scanner, Segment, SegmentFile, SegmentFiles,
+    UnreadableSegment,
 };
 use super::summary::SegmentSummary;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::disk::Disk;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;

@@ -7,9 +7,9 @@
 use std::io;
 use std::path::Path;
 
-use super::checkpoint::space_for;
 use super::Log;
-use crate::disk::{is_missing, Disk, File, OpenMode};
+use super::checkpoint::space_for;
+use crate::disk::{Disk, File, OpenMode, is_missing};
 use crate::types::error::{Code, Error, Result};
 
 const FILE: &str = "reserve";

@@ -3,10 +3,10 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::batch::{is_intact, BatchHeader, BATCH_HEADER_BYTES, BLOCK_BYTES};
+use super::batch::{BATCH_HEADER_BYTES, BLOCK_BYTES, BatchHeader, is_intact};
 use super::codec::FieldReader;
 use super::newest::{NewestFile, NewestSegment};
 use super::record::Lsn;

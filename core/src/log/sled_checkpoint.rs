@@ -5,19 +5,19 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::checkpoint::{
-    space_for, CheckpointState, KeyValueStore, Visit, WriteBatch, ROW_AMPLIFICATION_MAX, STATE_KEY,
+    CheckpointState, KeyValueStore, ROW_AMPLIFICATION_MAX, STATE_KEY, Visit, WriteBatch, space_for,
 };
 use super::generation::CheckpointFolder;
 use super::record::Lsn;
 use super::sled_process::claim_sled;
-use crate::disk::{is_missing, sync_folder, Disk, FileSystem, OpenMode};
+use crate::disk::{Disk, FileSystem, OpenMode, is_missing, sync_folder};
 use crate::os;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::{Mutex, RwLock};
@@ -229,13 +229,10 @@ impl CheckpointFolder for SledCheckpoints {
         let name = format!("{generation:08}");
         for name in [format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"), name] {
             let path = Path::new(&name);
-            let result = self.disk.exists(path).and_then(|exists| {
-                if exists {
-                    self.disk.delete_dir(path)
-                } else {
-                    Ok(())
-                }
-            });
+            let result = self
+                .disk
+                .exists(path)
+                .and_then(|exists| if exists { self.disk.delete_dir(path) } else { Ok(()) });
             let fail = |error| Error::from_io("delete", self.disk.display(path), &error);
             result.map_err(fail)?;
         }
@@ -585,11 +582,7 @@ impl KeyValueStore for SledCheckpoint {
             Err(error) => is_missing(&error),
         };
         let is_cut = bytes < self.bytes_min.load(Ordering::Relaxed);
-        if is_replaced || is_cut {
-            Err(Error::file_replaced(self.display()))
-        } else {
-            Ok(())
-        }
+        if is_replaced || is_cut { Err(Error::file_replaced(self.display())) } else { Ok(()) }
     }
 
     fn confirm(&self) -> Result<()> {
@@ -606,13 +599,13 @@ impl KeyValueStore for SledCheckpoint {
 
     fn close(&self) -> Result<()> {
         let Some(open) = self.open.write().take() else { return Ok(()) };
-        if let Err(error) = self.write(&open, Values::new()) {
-            if open.database.context.global_error().is_ok() {
-                // Dropping it would flush the torn batch. It stays locked until the process ends,
-                // so children must still close its file.
-                std::mem::forget(open);
-                return Err(error);
-            }
+        if let Err(error) = self.write(&open, Values::new())
+            && open.database.context.global_error().is_ok()
+        {
+            // Dropping it would flush the torn batch. It stays locked until the process ends,
+            // so children must still close its file.
+            std::mem::forget(open);
+            return Err(error);
         }
         drop_database(&self.folder, open.database)?;
         self.wait_unlocked(&open.file)?;

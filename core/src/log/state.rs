@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::codec::{put_varint, DecodedRecord, EntriesHeader, FieldReader};
+use super::codec::{DecodedRecord, EntriesHeader, FieldReader, put_varint};
 use super::record::{HardState, LogId, Record, RecoveredGroup};
 use crate::types::ids::{GroupId, Term, Uuid};
 

@@ -5,7 +5,7 @@
 //! little but padding. In both cases the checkpoint needs nothing but the summary. Without it,
 //! maintenance would read every byte of the journal back from the disk.
 
-use super::codec::{frame_header, FrameOf, FramePart, RecordKind, ENTRIES_HEADER_BYTES};
+use super::codec::{ENTRIES_HEADER_BYTES, FrameOf, FramePart, RecordKind, frame_header};
 use super::record::Lsn;
 use crate::disk::BLOCK_BYTES;
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::batch::BLOCK_BYTES;
 use super::checkpoint::KeyValueStore;
 use super::codec::FieldReader;
-use crate::disk::{is_missing, Disk, OpenMode};
+use crate::disk::{Disk, OpenMode, is_missing};
 use crate::types::error::{Code, Error, Result};
 
 const FOLDER: &str = "values";

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use super::{SnapshotWriter, CANCELLED};
+use super::{CANCELLED, SnapshotWriter};
 use crate::types::cancellation::Cancellation;
 use crate::types::error::{Code, Error};
 

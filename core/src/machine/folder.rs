@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use super::{SnapshotReader, SnapshotWriter};
 use crate::diagnostics::printable::printable;
 use crate::disk::sync_folder;
-use crate::os::file::{private_folders, private_options, RESERVED_CHARACTERS};
+use crate::os::file::{RESERVED_CHARACTERS, private_folders, private_options};
 use crate::os::process::with_signals_blocked;
 
 /// The first bytes, with the version of the format.

@@ -1,7 +1,7 @@
 //! Readers and writers that are lent to the program until it has answered.
 
 use std::io::{self, Read, Write};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 
 use super::{MachineError, MachineResult, Reply, Saved, SnapshotSaver, SnapshotWriter};
 use crate::os::lock::Mutex;

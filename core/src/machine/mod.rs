@@ -31,7 +31,7 @@ use std::sync::Arc;
 pub use crate::types::message::AppliedEntry;
 pub use crate::types::refusal::{EntryResult, IntoEntryResult, Refusal};
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::Index;
 
@@ -190,10 +190,11 @@ impl<T> Reply<T> {
     }
 
     fn answer(&mut self, result: MachineResult<T>) {
-        if let (Err(error), Some(caller)) = (&result, &self.caller) {
-            if !error.is_synchronous && CALLING.get() != Arc::as_ptr(caller).addr() {
-                caller.on_asynchronous_failure();
-            }
+        if let (Err(error), Some(caller)) = (&result, &self.caller)
+            && !error.is_synchronous
+            && CALLING.get() != Arc::as_ptr(caller).addr()
+        {
+            caller.on_asynchronous_failure();
         }
         // Work that was cut short may report success, and half a state must not become a snapshot.
         let is_void = self.is_cancelled() && !is_on(Bug::AcceptACancelledSave);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::address::{check, check_dialable};
-use crate::security::{join_cluster_keys, BackupKey, Credentials};
+use crate::security::{BackupKey, Credentials, join_cluster_keys};
 use crate::types::checkpoint_store::CheckpointStore;
 use crate::types::connector::Connector;
 use crate::types::error::{Code, Error, Result};

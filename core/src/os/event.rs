@@ -11,7 +11,7 @@ type Inner = std::os::fd::OwnedFd;
 #[cfg(target_os = "linux")]
 impl PollableFlag {
     pub fn new() -> io::Result<PollableFlag> {
-        use rustix::event::{eventfd, EventfdFlags};
+        use rustix::event::{EventfdFlags, eventfd};
         Ok(PollableFlag(eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?))
     }
 

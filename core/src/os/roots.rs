@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 
 /// Those of the system, or of `SSL_CERT_FILE`. What cannot be read is left out.
 #[cfg(not(target_os = "macos"))]

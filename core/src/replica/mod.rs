@@ -122,28 +122,28 @@ mod tests;
 pub use self::core::Replica;
 pub(crate) use self::data::applied_log::AppliedLog;
 pub use self::data::conf_change::ConfChange;
-pub use self::data::effect::{Effects, Fetch, MachineWork, SendSnapshot, BATCH_ENTRIES_MAX};
-pub use self::data::entry::{key_of, payload_of, KeyTick, Payload, ProposalId, BLOCK_BYTES};
+pub use self::data::effect::{BATCH_ENTRIES_MAX, Effects, Fetch, MachineWork, SendSnapshot};
+pub use self::data::entry::{BLOCK_BYTES, KeyTick, Payload, ProposalId, key_of, payload_of};
 pub use self::data::event::{
     ChangeRequest, DialFailures, ReplicaEvent, SilentNodes, StateHash, WantedRoom,
 };
 pub use self::data::held_log::{HeldLog, LogPart};
 pub use self::data::key_table::StoredKeys;
 pub use self::data::membership::{ConfiguredRole, MachineVersion, MemberRecord, Membership};
-pub use self::data::memory::{MemoryShares, MemoryUsage, OversizedEntry, GROUP_BYTES_MIN};
-pub(crate) use self::data::meta::{restored_snapshot_id, Meta};
+pub use self::data::memory::{GROUP_BYTES_MIN, MemoryShares, MemoryUsage, OversizedEntry};
+pub(crate) use self::data::meta::{Meta, restored_snapshot_id};
 pub use self::data::options::ReplicaOptions;
 pub use self::data::sleep::{Liveness, NodeState, SleepTerms};
 pub use self::data::snapshot::{
-    Fetched, InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX,
+    FORMATION_INDEX, Fetched, InitialState, SnapshotMeta, SnapshotTaken,
 };
 pub use self::health::{ConditionKey, HealthCondition, StatusIndexes, StatusSummary};
+pub(crate) use self::machine::Replay;
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::SnapshotTrust;
-pub(crate) use self::machine::Replay;
 pub use self::members::recovery::{
-    begin_with, continue_from, fence, may_keep_skipped, memberships, FormerMember, HeldGroup,
-    Succession, RECOVERY_TERMS,
+    FormerMember, HeldGroup, RECOVERY_TERMS, Succession, begin_with, continue_from, fence,
+    may_keep_skipped, memberships,
 };
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone, undeleted_state};
 pub(crate) use self::members::tombstone::{with_deletion, with_undeleted_state};

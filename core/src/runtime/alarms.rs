@@ -1,7 +1,7 @@
 //! Timers that belong to no node, since a call such as `close` outlasts those of its node. Their
 //! thread exists only while one is set.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::task::Wake;
 use std::time::Instant;

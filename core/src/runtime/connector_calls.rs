@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::calls::inbox::{Inbox, LoopCommand};
-use super::supervisor::{catch_panic, Lane, Supervisor};
+use super::supervisor::{Lane, Supervisor, catch_panic};
 use crate::options::NodeOptions;
 use crate::transport::{ConnectorCall, SuppliedSocket};
 use crate::types::connector::Connector;

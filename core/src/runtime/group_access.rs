@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use super::calls::GroupKey;
 use super::calls::completions::Call;
 use super::calls::group_handle::GroupHandle;
-use super::calls::GroupKey;
 use super::machine::queue::MachineQueue;
 use crate::replica::{Replica, ReplicaEvent};
 use crate::snapshot::StatePoint;

@@ -82,11 +82,11 @@ impl Handlers {
     /// Returns the number of the handler. **Errors**: `InvalidArgument` if its name is taken.
     pub(crate) fn add(&self, handler: ProgramHandler) -> Result<u64> {
         let mut table = self.0.lock();
-        if let ProgramHandler::Control { name, .. } = &handler {
-            if table.control(name).is_some() {
-                let message = format!("this node already has a control handler named '{name}'");
-                return Err(Error::rejected(Code::InvalidArgument, message));
-            }
+        if let ProgramHandler::Control { name, .. } = &handler
+            && table.control(name).is_some()
+        {
+            let message = format!("this node already has a control handler named '{name}'");
+            return Err(Error::rejected(Code::InvalidArgument, message));
         }
         table.next_number += 1;
         let number = table.next_number;

@@ -52,7 +52,7 @@ pub(crate) use calls::completions::{BatchCompletion, Call, Callback};
 pub(crate) use calls::generated_keys::GeneratedKeys;
 #[doc(hidden)]
 pub use calls::group_handle::ClientFitness;
-pub(crate) use calls::group_handle::{ticks, GroupHandle};
+pub(crate) use calls::group_handle::{GroupHandle, ticks};
 pub(crate) use calls::history::PastEvent;
 pub(crate) use calls::inbox::LoopCommand;
 pub(crate) use calls::query::PendingQuery;
@@ -66,7 +66,7 @@ pub(crate) use handlers::{Cancel, HealthReport, ProgramHandler};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
 pub(crate) use poller::{PollSource, Poller};
-pub(crate) use supervisor::{catch_panic, Lane};
+pub(crate) use supervisor::{Lane, catch_panic};
 pub use system::spawn::is_library_thread;
 #[doc(hidden)]
 pub use system::{Signal, System, Wake};

@@ -1,20 +1,20 @@
 //! Opens a node: directory, log, snapshots, sockets, threads.
 
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::event_loop::assembly::{make_event_loop, transport_options, LoopIo};
+use super::event_loop::assembly::{LoopIo, make_event_loop, transport_options};
 use super::event_loop::lock::LoopLock;
 use super::node::NodeHandle;
 use super::storage::{Disks, NodeStorage};
-use super::supervisor::{catch_panic, POLL_INTERVAL};
-use super::system::random::{new_incarnation, new_secret, Random};
-use super::system::spawn::spawn;
+use super::supervisor::{POLL_INTERVAL, catch_panic};
 use super::system::OperatingSystem;
-use crate::directory::{check_user, Directory, Secret};
+use super::system::random::{Random, new_incarnation, new_secret};
+use super::system::spawn::spawn;
+use crate::directory::{Directory, Secret, check_user};
 use crate::disk::FileSystem;
-use crate::log::{check_sled_usable, CheckpointPlace, SLED_FOLDER};
+use crate::log::{CheckpointPlace, SLED_FOLDER, check_sled_usable};
 use crate::options::NodeOptions;
 use crate::os::process::SignalMask;
 use crate::security::Security;

@@ -3,20 +3,20 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::snapshots::program_storage::{prefix_of, ProgramStorage};
+use super::snapshots::program_storage::{ProgramStorage, prefix_of};
 use super::snapshots::watched_storage::WatchedStorage;
 use super::supervisor::{Lane, Supervisor};
-use super::system::random::Random;
 use super::system::System;
+use super::system::random::Random;
 use super::watched_store::WatchedStore;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::directory::{
-    check_snapshot_owner, DirectoryIdentity, DirectoryOpening, Mark, Presence, Recoveries,
-    UnfinishedPlan,
+    DirectoryIdentity, DirectoryOpening, Mark, Presence, Recoveries, UnfinishedPlan,
+    check_snapshot_owner,
 };
 use crate::disk::Disk;
 use crate::log::{
-    check_journal_exists, CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup,
+    CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup, check_journal_exists,
 };
 use crate::options::NodeOptions;
 use crate::replica::HeldGroup;
@@ -66,10 +66,10 @@ impl NodeStorage {
         let supervisor = Supervisor::new(system, options.snapshot_transfers_max as usize);
         let data = disks.data;
         UnfinishedPlan(&*data).check_absent()?;
-        if let Some(mark) = Mark::find(&*data)? {
-            if !is_on(Bug::StartWithAMarkedDirectory) {
-                return Err(mark.refusal(&*data));
-            }
+        if let Some(mark) = Mark::find(&*data)?
+            && !is_on(Bug::StartWithAMarkedDirectory)
+        {
+            return Err(mark.refusal(&*data));
         }
         let recoveries = Recoveries::load(&*data)?;
         let watch = |store| Arc::new(WatchedStore::new(store, supervisor.clone()));

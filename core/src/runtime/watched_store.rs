@@ -5,13 +5,13 @@
 //! No call is abandoned. A late write could overtake those of the next opening.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use super::supervisor::{Lane, Supervisor, HANGS_AFTER};
+use super::supervisor::{HANGS_AFTER, Lane, Supervisor};
 use crate::os::lock::Mutex;
-use crate::types::checkpoint_store::{guarded, CheckpointStore};
+use crate::types::checkpoint_store::{CheckpointStore, guarded};
 use crate::types::error::{Code, Error, Result};
 use crate::types::shortage::retry_delay;
 

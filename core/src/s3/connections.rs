@@ -13,7 +13,7 @@ use ureq::unversioned::transport::{
 };
 use ureq::{Agent, Error};
 
-use super::settings::{invalid, S3Settings};
+use super::settings::{S3Settings, invalid};
 use crate::os::lock::Mutex;
 use crate::os::roots;
 use crate::types::cancellation::{Cancellation, POLL_INTERVAL};

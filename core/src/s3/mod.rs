@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use rusty_s3::actions::ListObjectsV2;
 use rusty_s3::{Bucket, Credentials, S3Action};
-use ureq::http::{Request, Response};
 use ureq::Agent;
+use ureq::http::{Request, Response};
 
 use crate::types::cancellation::{Cancellation, POLL_INTERVAL};
 use crate::types::error::{Code, Error, Result};
-use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
+use crate::types::storage::{OBJECT_BYTES_MAX, Storage};
 
 mod connections;
 mod settings;

@@ -8,7 +8,7 @@ use std::fmt;
 
 use ring::{aead, hkdf, hmac};
 
-use super::key_format::{random_secret, KeyFormat, Secret};
+use super::key_format::{KeyFormat, Secret, random_secret};
 use crate::types::error::{Code, Error, Result};
 use crate::types::secret::{BACKUP_KEY_PREFIX, CLUSTER_KEY_PREFIX};
 

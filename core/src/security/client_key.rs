@@ -14,13 +14,13 @@ use webpki::{EndEntityCert, KeyUsage};
 
 use super::cluster_key::ClusterKey;
 use super::key_format::{from_hex, to_hex};
-use super::names::{is_client_name, NamePattern};
+use super::names::{NamePattern, is_client_name};
 use super::verifier::Verifier;
+use super::{Authorities, FOREVER_SECONDS, Security};
 use super::{certificate, certificates, certified, crypto, invalid, pem, trust_anchors};
-use super::{Authorities, Security, FOREVER_SECONDS};
 use crate::types::client::{ClientIdentity, ClientRole};
 use crate::types::error::{Code, Error, Result};
-use crate::types::secret::{contains_key, CLIENT_KEY_PREFIX as PREFIX};
+use crate::types::secret::{CLIENT_KEY_PREFIX as PREFIX, contains_key};
 
 const OPTION: &str = "client_key";
 
@@ -48,7 +48,7 @@ pub fn generate_client_key(
     let name = NamePattern::new("", cluster)?.name_of_client(&client);
     let expires = UnixTime::now().as_secs().saturating_add(valid_for.as_secs());
     let issued = IssuedKey::new(cluster_key, &name, expires.min(FOREVER_SECONDS))?;
-    let bytes = postcard::to_allocvec(&issued).expect("all lengths are known");
+    let bytes = postcard::to_vec(&issued).expect("all lengths are known");
     Ok(format!("{PREFIX}{}", to_hex(&bytes)))
 }
 
@@ -117,10 +117,10 @@ impl ClientKey {
             }
             Ok(())
         });
-        if let Err(error) = &reloaded {
-            if !self.is_stale {
-                tracing::warn!(%error, "the client keeps its last good key, until that expires");
-            }
+        if let Err(error) = &reloaded
+            && !self.is_stale
+        {
+            tracing::warn!(%error, "the client keeps its last good key, until that expires");
         }
         self.is_stale = reloaded.is_err();
     }

@@ -8,12 +8,12 @@
 
 use std::fmt;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use rustls::client::Resumption;
-use rustls::crypto::{ring as provider, CryptoProvider};
+use rustls::crypto::{CryptoProvider, ring as provider};
 use rustls::pki_types::pem::{Error as PemError, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor, UnixTime};
 use rustls::server::NoServerSessionStorage;
@@ -34,8 +34,8 @@ mod verifier;
 #[cfg(test)]
 mod tests;
 
-pub use backup_key::{generate_backup_key, BackupKey};
-pub use client_key::{generate_client_key, ClientKey};
+pub use backup_key::{BackupKey, generate_backup_key};
+pub use client_key::{ClientKey, generate_client_key};
 pub use cluster_key::generate_cluster_key;
 pub(crate) use cluster_key::join_cluster_keys;
 pub use session::{SessionError, TlsSession};

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::block::Block;
 use super::manifest::{Manifest, SnapshotPoint};
-use super::store::{block_name, manifest_name, SnapshotStore, BLOCKS, MANIFESTS};
+use super::store::{BLOCKS, MANIFESTS, SnapshotStore, block_name, manifest_name};
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};

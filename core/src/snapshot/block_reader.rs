@@ -78,10 +78,10 @@ impl BlockReader {
 
     fn read_block(&mut self, number: usize) -> Result<()> {
         let blocks = &self.pin.manifest().blocks[..=number];
-        if let Some(files) = &self.files {
-            if files.read(blocks, self.offsets[number], &mut self.block)? {
-                return Ok(());
-            }
+        if let Some(files) = &self.files
+            && files.read(blocks, self.offsets[number], &mut self.block)?
+        {
+            return Ok(());
         }
         self.pin.store().read_block(&blocks[number], &mut self.block)
     }

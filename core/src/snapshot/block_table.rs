@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::block::{Block, BlockHash};
 use super::invariants::Invariants;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::error::Error;
 
 pub(super) struct BlockTable {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::block::{Block, BlockHash};
 use super::files::FileSetWriter;
-use super::manifest::{Manifest, SnapshotPoint, BLOCKS_MAX};
+use super::manifest::{BLOCKS_MAX, Manifest, SnapshotPoint};
 use super::room::SnapshotSize;
 use super::store::SnapshotStore;
 use super::writer::BlockSink;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 

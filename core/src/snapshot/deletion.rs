@@ -2,7 +2,7 @@
 
 use super::registry::SnapshotRegistry;
 use super::running_calls::StorageCall;
-use super::store::{block_name, manifest_name, mark_name, SnapshotStore};
+use super::store::{SnapshotStore, block_name, manifest_name, mark_name};
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, Uuid};
 

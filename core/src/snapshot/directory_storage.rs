@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::block::{BlockHash, BLOCK_BYTES_MAX};
+use super::block::{BLOCK_BYTES_MAX, BlockHash};
 use super::compression::unpack;
 use super::files::FILES;
 use super::store::FOLDERS;
@@ -15,7 +15,7 @@ use crate::os::lock::Mutex;
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 use crate::types::file_system_adaptor::FileSystemAdaptor;
-use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
+use crate::types::storage::{OBJECT_BYTES_MAX, Storage};
 
 /// The suffix of a file that is being written.
 const NEW: &str = ".new";

@@ -7,10 +7,10 @@ use bytes::{Buf, Bytes};
 use prost::Message as _;
 
 use super::block::{Block, BlockHash};
-use super::files::{FileSet, PlacedFile, FILES_MAX};
+use super::files::{FILES_MAX, FileSet, PlacedFile};
 use crate::replica::{Membership, SnapshotMeta};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Term, Uuid, FEATURE_LEVEL_FILES, NUMBER_LIMIT};
+use crate::types::ids::{FEATURE_LEVEL_FILES, GroupId, Index, NUMBER_LIMIT, Term, Uuid};
 use crate::types::storage::OBJECT_BYTES_MAX;
 
 /// The newest format version. A manifest gets the oldest version that can describe it.
@@ -296,16 +296,16 @@ pub(super) fn encode_blocks(blocks: &[Block]) -> Bytes {
 
 /// Returns `None` for more than `count_max` blocks, or for invalid ones.
 pub(super) fn decode_blocks(bytes: &[u8], count_max: usize) -> Option<Vec<Block>> {
-    let names = bytes.chunks_exact(BLOCK_NAME_BYTES);
-    if names.len() > count_max || !names.remainder().is_empty() {
+    let (names, rest) = bytes.as_chunks();
+    if names.len() > count_max || !rest.is_empty() {
         return None;
     }
-    let block = |name: &[u8]| {
+    let block = |name: &[u8; BLOCK_NAME_BYTES]| {
         let (hash, bytes) = name.split_first_chunk()?;
         let bytes = u32::from_le_bytes(bytes.try_into().ok()?);
         Some(Block { hash: BlockHash(*hash), bytes }).filter(Block::is_possible)
     };
-    names.map(block).collect()
+    names.iter().map(block).collect()
 }
 
 #[cfg(test)]

@@ -39,8 +39,8 @@ pub(crate) use builder::SnapshotBuilder;
 pub use directory_storage::DirectoryStorage;
 pub(crate) use exchange::broken;
 pub use exchange::{
-    receive_snapshot, send_snapshot, Begin, FramedStream, Pace, SnapshotSource, TransferLink,
-    Unlimited,
+    Begin, FramedStream, Pace, SnapshotSource, TransferLink, Unlimited, receive_snapshot,
+    send_snapshot,
 };
 pub use files::FileSetDisk;
 pub use manifest::{Manifest, SnapshotPoint, StatePoint};

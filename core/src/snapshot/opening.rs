@@ -9,12 +9,12 @@ use super::files::FileSetDisk;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::registry::{SnapshotRegistry, StoredCondition};
 use super::store::{
-    block_name, mark_name, parse_group_id, parse_manifest_name, SnapshotStore, BLOCKS, MANIFESTS,
-    PARTIAL,
+    BLOCKS, MANIFESTS, PARTIAL, SnapshotStore, block_name, mark_name, parse_group_id,
+    parse_manifest_name,
 };
 use crate::log::RecoveredGroup;
 use crate::os::memory::Buffer;
-use crate::replica::{has_forgotten, has_released_log, is_tombstone, HeldGroup, SnapshotTrust};
+use crate::replica::{HeldGroup, SnapshotTrust, has_forgotten, has_released_log, is_tombstone};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -145,11 +145,7 @@ impl SnapshotStore {
     pub(super) fn check_not_failing(&self) -> Result<()> {
         let has_failed =
             self.pending_scan().as_ref().is_some_and(|pending_scan| pending_scan.failure.is_some());
-        if has_failed {
-            self.check_open()
-        } else {
-            Ok(())
-        }
+        if has_failed { self.check_open() } else { Ok(()) }
     }
 
     /// Whether the group can start without a snapshot, because the log had all its entries when the

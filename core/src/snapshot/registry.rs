@@ -378,10 +378,10 @@ impl SnapshotRegistry {
     /// Records that a block of a snapshot is missing or damaged, so no state machine can be
     /// restored from it.
     pub(super) fn mark_damaged(&mut self, group_id: GroupId, snapshot: Uuid, error: Error) {
-        if let Some(slot) = self.slot(group_id, snapshot) {
-            if slot.state.manifest().is_some() {
-                slot.state = SnapshotState::Damaged(error);
-            }
+        if let Some(slot) = self.slot(group_id, snapshot)
+            && slot.state.manifest().is_some()
+        {
+            slot.state = SnapshotState::Damaged(error);
         }
     }
 

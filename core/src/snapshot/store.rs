@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::block::{Block, BlockHash, BlockSizes, BLOCK_BYTES_MAX};
+use super::block::{BLOCK_BYTES_MAX, Block, BlockHash, BlockSizes};
 use super::block_reader::BlockReader;
 use super::block_table::BlockState;
 use super::builder::SnapshotBuilder;
@@ -25,11 +25,11 @@ use super::opening::PendingScan;
 use super::registry::SnapshotRegistry;
 use super::running_calls::StorageCall;
 use super::writer::StoreWriter;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::{Mutex, MutexGuard, Signal};
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Uuid, FEATURE_LEVEL_COMPRESSION};
+use crate::types::ids::{FEATURE_LEVEL_COMPRESSION, GroupId, Index, Uuid};
 use crate::types::storage::Storage;
 
 pub(super) const BLOCKS: &str = "blocks/";

@@ -49,7 +49,9 @@ impl StoppedNode {
         match Recoveries::load(&*self.data)?.plans.split_last() {
             Some((last, _)) if *last == id => return Ok(false),
             Some((last, earlier)) if earlier.contains(&id) => {
-                return refuse(format!("node {node_id} has applied the plan {last} since this one"))
+                return refuse(format!(
+                    "node {node_id} has applied the plan {last} since this one"
+                ));
             }
             _ => {}
         }

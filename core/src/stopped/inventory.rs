@@ -12,9 +12,9 @@ use crate::directory::DirectoryIdentity;
 use crate::disk::Disk;
 use crate::log::{EntryReader, Log, RecoveredGroup};
 use crate::replica::{
-    has_released_log, may_keep_skipped, memberships, payload_of, HeldGroup, Meta,
+    HeldGroup, Meta, has_released_log, may_keep_skipped, memberships, payload_of,
 };
-use crate::snapshot::{Manifest, SnapshotStore, MANIFESTS};
+use crate::snapshot::{MANIFESTS, Manifest, SnapshotStore};
 use crate::types::charter::{Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};

@@ -4,16 +4,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::directory::{
-    check_user, Access, Directory, DirectoryClaim, DirectoryIdentity, Mark, UnfinishedPlan,
+    Access, Directory, DirectoryClaim, DirectoryIdentity, Mark, UnfinishedPlan, check_user,
 };
 use crate::disk::{Disk, FileSystem};
 use crate::log::{
-    check_journal_exists, check_sled_usable, CheckpointPlace, Log, LogOptions, LogStatus,
-    ProgramStore, RecoveredGroup, SLED_FOLDER,
+    CheckpointPlace, Log, LogOptions, LogStatus, ProgramStore, RecoveredGroup, SLED_FOLDER,
+    check_journal_exists, check_sled_usable,
 };
 use crate::options::NodeOptions;
 use crate::replica::{
-    is_tombstone, may_keep_skipped, tombstone, undeleted_state, with_undeleted_state, HeldGroup,
+    HeldGroup, is_tombstone, may_keep_skipped, tombstone, undeleted_state, with_undeleted_state,
 };
 use crate::snapshot::{BlockSizes, DirectoryStorage, FileSetDisk, SnapshotStore};
 use crate::types::error::{Code, Error, Result};

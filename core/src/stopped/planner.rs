@@ -7,16 +7,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::holders::{two_histories, SurvivingReplica, SurvivingReplicas};
+use super::holders::{SurvivingReplica, SurvivingReplicas, two_histories};
 use super::inventory::{Inventory, StoredGroup};
 use super::plan::{Decision, Plan, RecoveryAction};
 use super::survivors::Survivors;
 use super::text_file::digest_of;
-use crate::catalog::rebuild::{rebuilt_entries, CatalogListing};
+use crate::catalog::rebuild::{CatalogListing, rebuilt_entries};
 use crate::catalog::{Eviction, RebuiltRecord};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::{FormerMember, MemberRecord, Membership, Succession};
-use crate::types::charter::{with_generation, Charter, Generation, Site};
+use crate::types::charter::{Charter, Generation, Site, with_generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::inventory::Inventory;
-use super::node::{open_directory, program_store, StoppedGroup, StoppedNode};
+use super::node::{StoppedGroup, StoppedNode, open_directory, program_store};
 use crate::directory::{Access, DirectoryIdentity, Mark};
 use crate::disk::open_regular;
 use crate::log::{CheckpointPlace, SLED_FOLDER};

@@ -118,10 +118,10 @@ impl Plan {
             }
             RecoveryAction::Recovered { source, last_entry: (term, index), succession, .. } => {
                 write!(
-                f,
-                "recovered from node {source}, up to index {index} of term {term}, as formation {}",
-                succession.formation
-            )?
+                    f,
+                    "recovered from node {source}, up to index {index} of term {term}, as formation {}",
+                    succession.formation
+                )?
             }
             RecoveryAction::Kept { .. } => write!(f, "kept")?,
             RecoveryAction::Lost => write!(f, "lost")?,
@@ -179,11 +179,7 @@ fn groups(decisions: &[&Decision]) -> String {
         }
     }
     let run = |(first, last): &(u64, u64)| {
-        if first == last {
-            first.to_string()
-        } else {
-            format!("{first}-{last}")
-        }
+        if first == last { first.to_string() } else { format!("{first}-{last}") }
     };
     let shown = Vec::from_iter(runs.iter().take(RUNS_MAX).map(run)).join(", ");
     match ids.len() {

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use super::inventory::{StoredGroup, StoredReplica};
 use super::plan::{RecoveryAction, RecoveryStep};
-use super::{plan, Inventory, Plan};
+use super::{Inventory, Plan, plan};
 use crate::catalog::rebuild::{CatalogListing, CatalogReplay, ListedGroup};
 use crate::replica::{ConfiguredRole, MemberRecord, Membership};
-use crate::types::charter::{generation_of, with_generation, Generation};
+use crate::types::charter::{Generation, generation_of, with_generation};
 use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::PeerIdentity;

@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::store::command;
 use crate::types::error::{Code, Error, Result};

@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::status::check_ttl;
-use super::{invalid, LeaseId, LimitChanges, Limits, Revision, Txn, TxnResult, TXN_BYTES_MAX};
+use super::{LeaseId, LimitChanges, Limits, Revision, TXN_BYTES_MAX, Txn, TxnResult, invalid};
 use crate::{Bytes, Code, Error, Index, Outcome, Result};
 
 /// Begins every command. The first byte occurs in no UTF-8 text, and the second is the format.
@@ -122,8 +122,7 @@ impl Command {
                 Command::SetLimits(changes) => changes.operations_max.is_none(),
                 _ => true,
             };
-        let message =
-            "a put with a TTL, a reverse read in a transaction and `operations_max` work \
+        let message = "a put with a TTL, a reverse read in a transaction and `operations_max` work \
                        only once all members of the store are upgraded from 1.0.0-rc.1";
         is_known.then_some(self).ok_or_else(|| Error::rejected(Code::Unsupported, message))
     }
@@ -188,15 +187,15 @@ pub(crate) fn encode(value: &impl Serialize) -> Bytes {
 const INFALLIBLE: &str = "the store's types have known lengths, and a Vec accepts any";
 
 pub(super) fn encoded_bytes(value: &impl Serialize) -> usize {
-    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default())
-        .expect(INFALLIBLE)
+    postcard::serialized_size(value).expect(INFALLIBLE)
 }
 
 /// Allocates the exact size, since commands and results may be kept for a long time.
 fn encode_after(prefix: &[u8], value: &impl Serialize) -> Bytes {
     let mut bytes = Vec::with_capacity(prefix.len() + encoded_bytes(value));
     bytes.extend_from_slice(prefix);
-    postcard::to_extend(value, bytes).expect(INFALLIBLE).into()
+    postcard::to_extend(value, &mut bytes).expect(INFALLIBLE);
+    bytes.into()
 }
 
 /// `None` unless `bytes` are exactly one value.
@@ -205,6 +204,5 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 }
 
 pub(super) fn decode_borrowed<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Option<T> {
-    let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
-    rest.is_empty().then_some(value)
+    postcard::from_bytes_exact(bytes).ok()
 }

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::client::{closed, while_open, Extract, Remote, SharedDirectory, StoreClient};
+use super::client::{Extract, Remote, SharedDirectory, StoreClient, closed, while_open};
 use super::command::unexpected_answer;
-use super::lock::{holder, Contender};
-use super::member::{disk_of, StoreMember};
-use super::request::{content, Freshness, StoreAnswer, StoreRequest, WriteKind};
+use super::lock::{Contender, holder};
+use super::member::{StoreMember, disk_of};
+use super::request::{Freshness, StoreAnswer, StoreRequest, WriteKind, content};
 use super::state::lease_ended;
-use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Lock};
+use super::{Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Lock, copied};
 use super::{Cursor, EventPage, LimitChanges, StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Response, Revision};
 use crate::disk::Disk;
@@ -590,13 +590,13 @@ impl HandleOwner {
         if !self.client.scheduler.is_forked() {
             return &self.client;
         }
-        if self.forked.get().is_none() {
-            if let Ok(client) = reopen(is_closing || self.client.closing.is_set()) {
-                let owner =
-                    HandleOwner { client, reopen: Some(reopen.clone()), forked: OnceLock::new() };
-                // If another thread was faster, this one closes.
-                let _ = self.forked.set(Box::new(owner));
-            }
+        if self.forked.get().is_none()
+            && let Ok(client) = reopen(is_closing || self.client.closing.is_set())
+        {
+            let owner =
+                HandleOwner { client, reopen: Some(reopen.clone()), forked: OnceLock::new() };
+            // If another thread was faster, this one closes.
+            let _ = self.forked.set(Box::new(owner));
         }
         self.forked.get().map_or(&self.client, |owner| owner.client(is_closing))
     }

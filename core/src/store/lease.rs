@@ -8,18 +8,18 @@
 
 use std::fmt;
 use std::future::Future;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_channel::oneshot;
 
-use super::client::{closed, renewal_timed_out, RetryBackoff, StoreClient};
-use super::request::{content, WriteKind};
+use super::client::{RetryBackoff, StoreClient, closed, renewal_timed_out};
+use super::request::{WriteKind, content};
 use super::state::lease_ended;
-use super::waiting::{detach, unless, Deadline, Latch};
-use super::{without_effect, Command, LeaseId, Response, Store};
-use crate::deliberate::{is_on, Bug};
+use super::waiting::{Deadline, Latch, detach, unless};
+use super::{Command, LeaseId, Response, Store, without_effect};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
 use crate::{Code, Error, Pending, Result};
 

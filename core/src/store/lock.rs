@@ -8,15 +8,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::client::{closed, RetryBackoff, StoreClient};
+use super::client::{RetryBackoff, StoreClient, closed};
 use super::lease::{Lease, LeaseHolder, Renewal};
-use super::range::{check_length, KEY_BYTES_MAX};
-use super::request::{content, WriteKind};
+use super::range::{KEY_BYTES_MAX, check_length};
+use super::request::{WriteKind, content};
 use super::txn::check_value;
-use super::waiting::{detach, unless, Deadline};
-use super::{copied, invalid, quoted, Command, Compare, EventKind, Item, KeyRange, LeaseId};
-use super::{without_effect, Target, Txn};
+use super::waiting::{Deadline, detach, unless};
+use super::{Command, Compare, EventKind, Item, KeyRange, LeaseId, copied, invalid, quoted};
 use super::{Operation, OperationResult, Page, Query, Relation, Response, Revision, Store};
+use super::{Target, Txn, without_effect};
 use crate::{Bytes, Code, Error, ErrorKind, Pending, Result};
 
 /// Leaves room in a key for a slash and a lease id.
@@ -296,7 +296,7 @@ async fn wait_for_deletion(client: &StoreClient, key: Bytes, mut revision: Revis
     loop {
         match client.changes(&range, revision, Duration::MAX).await {
             Ok(changes) if changes.events.iter().any(|it| it.kind == EventKind::Delete) => {
-                return Ok(())
+                return Ok(());
             }
             Ok(changes) => {
                 revision = changes.revision;

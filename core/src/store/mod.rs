@@ -55,16 +55,16 @@ pub use item::{Changes, Event, EventKind, Item, LeaseId, Page, Revision};
 pub use lease::{Lease, Renewal};
 pub use lock::{Lock, LockOptions};
 pub use member::{StoreMachine, StoreSnapshot};
-pub use range::{KeyRange, Query, KEY_BYTES_MAX};
-pub use status::{LeaseInfo, LimitChanges, Limits, StoreStatus, OPERATIONS_MAX, TTL_MAX, TTL_MIN};
+pub use range::{KEY_BYTES_MAX, KeyRange, Query};
+pub use status::{LeaseInfo, LimitChanges, Limits, OPERATIONS_MAX, StoreStatus, TTL_MAX, TTL_MIN};
 pub use txn::{
-    Compare, Operation, OperationResult, Relation, Target, Txn, TxnResult, RESULT_BYTES_MAX,
-    TXN_BYTES_MAX, VALUE_BYTES_MAX,
+    Compare, Operation, OperationResult, RESULT_BYTES_MAX, Relation, TXN_BYTES_MAX, Target, Txn,
+    TxnResult, VALUE_BYTES_MAX,
 };
 pub use watch::Watch;
 
 pub(crate) use arguments::absolute;
-pub(crate) use member::{delete_file, NewMember};
+pub(crate) use member::{NewMember, delete_file};
 
 use arguments::{copied, invalid, quoted, without_effect};
 use item::{Cursor, EventPage};

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
-use super::{copied, invalid, quoted, Revision};
+use super::{Revision, copied, invalid, quoted};
 use crate::{Bytes, Code, Error, Result};
 
 /// The maximum length of a key, and of an idempotency key.

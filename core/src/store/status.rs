@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{invalid, LeaseId, Revision};
+use super::{LeaseId, Revision, invalid};
 use crate::{Bytes, Index, Result};
 
 /// The shortest TTL of a lease. Choose at least five election timeouts, or a change of leader may

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::range::{check_key, check_length, KEY_BYTES_MAX};
-use super::status::{check_ttl, OPERATIONS_MAX};
-use super::{copied, invalid, quoted, KeyRange, LeaseId, Page, Query, Revision};
+use super::range::{KEY_BYTES_MAX, check_key, check_length};
+use super::status::{OPERATIONS_MAX, check_ttl};
+use super::{KeyRange, LeaseId, Page, Query, Revision, copied, invalid, quoted};
 use crate::{Bytes, Code, Error, Result};
 
 /// The maximum length of a value.

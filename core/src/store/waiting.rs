@@ -4,8 +4,8 @@
 //! holds a lock, which the usual crates for this purpose do.
 
 use std::collections::BTreeMap;
-use std::future::{poll_fn, Future};
-use std::pin::{pin, Pin};
+use std::future::{Future, poll_fn};
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
@@ -102,11 +102,7 @@ pub(crate) async fn join_all(futures: impl IntoIterator<Item = impl Future<Outpu
     let mut running: Vec<_> = futures.into_iter().map(Box::pin).collect();
     poll_fn(|context| {
         running.retain_mut(|future| future.as_mut().poll(context).is_pending());
-        if running.is_empty() {
-            Poll::Ready(())
-        } else {
-            Poll::Pending
-        }
+        if running.is_empty() { Poll::Ready(()) } else { Poll::Pending }
     })
     .await
 }

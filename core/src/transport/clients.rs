@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::connection::Connection;
 use super::Transport;
+use super::connection::Connection;
 use crate::types::client::{ClientIdentity, ClientRole};
 use crate::types::error::Code;
-use crate::wire::{Refuse, Welcome, PROTOCOL_MAX, PROTOCOL_MIN};
+use crate::wire::{PROTOCOL_MAX, PROTOCOL_MIN, Refuse, Welcome};
 
 /// The places beyond `clients_max`, which only the key of an admin gets.
 const ADMIN_PLACES: usize = 64;

@@ -6,11 +6,11 @@ use std::net::{Shutdown, SocketAddr};
 
 use bytes::BufMut;
 
+use super::Socket;
 use super::duplicate::ConnectedOpening;
 use super::keepalive::Keepalives;
 use super::outgoing::{SendQueue, WriteResult};
 use super::rollback::KnownPositions;
-use super::Socket;
 use crate::os::socket::SHORT_READ_DRAINS;
 use crate::security::{SessionError, TlsSession};
 use crate::types::ids::NodeId;

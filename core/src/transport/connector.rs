@@ -420,11 +420,7 @@ impl Transport {
             }
         }
         let awaits_name = self.dials.values().any(|dial| dial.stage.awaits_name());
-        if awaits_name {
-            self.now_ms + RESOLVED_POLL_MS
-        } else {
-            u64::MAX
-        }
+        if awaits_name { self.now_ms + RESOLVED_POLL_MS } else { u64::MAX }
     }
 
     /// Begins the calls to the program's connector that have room, and fails the attempts that are

@@ -5,9 +5,9 @@
 //! and such a connection is no reason to dial. The hello says it first, and a frame reports
 //! changes.
 
+use super::Transport;
 use super::connection::ConnectionPhase;
 use super::peer::Peer;
-use super::Transport;
 use crate::types::ids::NodeId;
 use crate::wire::frame::{self, FrameKind};
 

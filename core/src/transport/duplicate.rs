@@ -14,7 +14,7 @@
 
 use std::fmt::Display;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::error::Code;
 use crate::wire::frame::{self, FrameKind};
 use crate::wire::{PeerInfo, Refuse};
@@ -79,7 +79,7 @@ impl ConnectedOpening {
 mod tests {
     use super::*;
     use crate::directory::DirectoryOpening;
-    use crate::types::ids::{Uuid, FEATURE_LEVEL};
+    use crate::types::ids::{FEATURE_LEVEL, Uuid};
     use crate::types::message::PeerIdentity;
 
     fn opening(number: u64) -> PeerInfo {

@@ -4,8 +4,8 @@
 //! proves nothing. The accepting end of a connection for messages therefore sends *keepalives*, and
 //! the dialing end closes the connection when they cease.
 
-use super::connection::{Connection, ConnectionPhase};
 use super::Transport;
+use super::connection::{Connection, ConnectionPhase};
 use crate::wire::frame::{self, FrameKind};
 
 /// The keepalives that a dialed connection has received.

@@ -43,10 +43,10 @@ use std::time::Duration;
 use crate::directory::Mark;
 use crate::log::Lsn;
 use crate::os::stream::Stream;
-use crate::types::ids::{NodeId, FEATURE_LEVEL};
+use crate::types::ids::{FEATURE_LEVEL, NodeId};
 use crate::types::message::{Envelope, PeerIdentity};
-use crate::wire::handshake::PLANS_MAX;
 use crate::wire::PeerInfo;
+use crate::wire::handshake::PLANS_MAX;
 
 mod accept;
 mod clients;
@@ -76,8 +76,8 @@ mod tests;
 
 pub use crate::wire::ConnectionIntent;
 pub use clients::AdmittedClient;
-pub use connector::{CallId, ConnectorCall, DialRequest, Dialed, CONNECTOR_CALLS_MAX};
-pub use options::{TransportOptions, BACKOFF_MAX_MS};
+pub use connector::{CONNECTOR_CALLS_MAX, CallId, ConnectorCall, DialRequest, Dialed};
+pub use options::{BACKOFF_MAX_MS, TransportOptions};
 pub use resolver::resolve_on_thread;
 pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Resolved, Socket, SocketEvent, Sockets};
@@ -528,14 +528,12 @@ impl Transport {
             connection.phase,
             ConnectionPhase::Sending { .. } | ConnectionPhase::Ending { .. }
         );
-        if let Some(node_id) = connection.phase.dialed() {
-            if was_ready || connection.held.is_some() {
-                self.status.connected_peers -= 1;
-                inbound.push(Inbound::Disconnected { node_id });
-                self.peers
-                    .entry(node_id)
-                    .and_modify(|peer| peer.loss = ConnectionLoss::Unexplained);
-            }
+        if let Some(node_id) = connection.phase.dialed()
+            && (was_ready || connection.held.is_some())
+        {
+            self.status.connected_peers -= 1;
+            inbound.push(Inbound::Disconnected { node_id });
+            self.peers.entry(node_id).and_modify(|peer| peer.loss = ConnectionLoss::Unexplained);
         }
         if let ConnectionPhase::Receiving { peer } = connection.phase {
             self.unregister_inbound(peer.node_id, slot);

@@ -22,9 +22,9 @@ use crate::log::Lsn;
 use crate::types::chain::{ByteChain, SHARED_BYTES_MIN};
 use crate::types::ids::GroupId;
 use crate::types::message::{Envelope, PeerMessage};
-use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
-use crate::wire::message::{self, Piece, ENVELOPES_PER_FRAME_MAX, ITEMS_PER_FRAME_MAX};
 use crate::wire::WireError;
+use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
+use crate::wire::message::{self, ENVELOPES_PER_FRAME_MAX, ITEMS_PER_FRAME_MAX, Piece};
 
 /// A frame is sealed when it reaches this size: large enough to make its header and checksum cheap,
 /// small enough for two to fit into the receiver's usual read buffer.
@@ -363,11 +363,12 @@ impl SendQueue {
             }
             count -= left;
             self.first_written = 0;
-            if let Some(mut frame) = self.next.pop_front() {
-                if self.spare.len() < SPARE_BUFFERS_MAX && frame.capacity() <= SPARE_BYTES_MAX {
-                    frame.clear();
-                    self.spare.push(frame);
-                }
+            if let Some(mut frame) = self.next.pop_front()
+                && self.spare.len() < SPARE_BUFFERS_MAX
+                && frame.capacity() <= SPARE_BYTES_MAX
+            {
+                frame.clear();
+                self.spare.push(frame);
             }
         }
     }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::connection::{ConnectionPhase, DialId};
 use super::Transport;
+use super::connection::{ConnectionPhase, DialId};
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
-use crate::wire::handshake::wrong_incarnation;
 use crate::wire::PeerInfo;
+use crate::wire::handshake::wrong_incarnation;
 
 /// A node to which a connection is kept, either because it is listed or because it is connected to
 /// us.

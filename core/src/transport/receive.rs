@@ -3,12 +3,12 @@
 use std::io;
 
 use super::connection::{Connection, ConnectionPhase, ReadResult};
-use super::connector::{ConnectionFailure, DialPurpose, ABANDONED};
+use super::connector::{ABANDONED, ConnectionFailure, DialPurpose};
 use super::duplicate::ConnectedOpening;
 use super::peer::{Advertised, ConnectionLoss, Peer};
 use super::rollback::proves_rollback;
-use super::{recovered, AdmittedClient, ConnectionIntent, Inbound, RefusingPeer, Transport};
-use crate::deliberate::{is_on, Bug};
+use super::{AdmittedClient, ConnectionIntent, Inbound, RefusingPeer, Transport, recovered};
+use crate::deliberate::{Bug, is_on};
 use crate::directory::{DirectoryOpening, Mark, Receipt};
 use crate::os::stream::Stream;
 use crate::security::{SessionError, TlsStream};
@@ -16,7 +16,7 @@ use crate::types::error::Code;
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::wire::handshake::{self, Hello, PeerInfo, Refuse, Welcome};
-use crate::wire::{frame, message, FrameKind, WireError, WireFrame, PROTOCOL_MIN};
+use crate::wire::{FrameKind, PROTOCOL_MIN, WireError, WireFrame, frame, message};
 
 /// How many bytes are read from one connection before the others get their turn.
 // Tests use a limit below any socket buffer size, so that a round is certain to be cut short.
@@ -29,8 +29,7 @@ const UNLISTED_DIALED_MAX: usize = 256;
 const UNLISTED_FRAMES_MAX: usize = 2;
 
 /// The error text for dialing a plaintext node with TLS.
-const ENDS_HANDSHAKE: &str =
-    "it ended the TLS handshake without an answer, as a node without a cluster key does, one that is stopping, or a proxy whose node is down";
+const ENDS_HANDSHAKE: &str = "it ended the TLS handshake without an answer, as a node without a cluster key does, one that is stopping, or a proxy whose node is down";
 
 /// What to do with a connection after a frame.
 enum AfterFrame {
@@ -97,10 +96,10 @@ impl Transport {
                 Ok(ReadResult::End)
                     if matches!(connection.phase, ConnectionPhase::Ending { .. }) =>
                 {
-                    return AfterFrame::DialAgain
+                    return AfterFrame::DialAgain;
                 }
                 Ok(ReadResult::End) if connection.is_securing() => {
-                    return AfterFrame::Close(ConnectionFailure::refusal(ENDS_HANDSHAKE))
+                    return AfterFrame::Close(ConnectionFailure::refusal(ENDS_HANDSHAKE));
                 }
                 Ok(ReadResult::End) => return AfterFrame::Close("the other end closed".into()),
                 Err(error) => return self.read_failed(connection, &error),

@@ -9,7 +9,7 @@
 //! A recovery may have continued from an older copy on purpose. So what a lost directory remembers
 //! of this one does not count. If two directories have each lost the other, both stop.
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::directory::Mark;
 use crate::types::error::Code;
 use crate::types::ids::NodeId;

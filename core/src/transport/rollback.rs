@@ -22,7 +22,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::directory::{DirectoryOpening, Receipt, Secret, OPENINGS_MAX};
+use crate::directory::{DirectoryOpening, OPENINGS_MAX, Receipt, Secret};
 use crate::log::Lsn;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, Uuid};
@@ -85,7 +85,7 @@ fn continues(openings: &[DirectoryOpening], reached: DirectoryOpening) -> bool {
 impl RollbackDetector {
     /// Restores the persisted state after a restart. An incomplete row is ignored.
     pub fn restore_peer_records(&mut self, memory: &[u8]) {
-        for row in memory.chunks_exact(ROW_BYTES) {
+        for row in memory.as_chunks::<ROW_BYTES>().0 {
             let number = |at: usize| {
                 let mut bytes = [0; 8];
                 bytes.copy_from_slice(&row[at..at + 8]);

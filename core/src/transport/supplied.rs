@@ -98,19 +98,11 @@ impl Socket for AdoptedSocket {
     }
 
     fn configure(&self, dead_after: Duration) -> io::Result<()> {
-        if self.is_tcp {
-            self.inner.configure(dead_after)
-        } else {
-            Ok(())
-        }
+        if self.is_tcp { self.inner.configure(dead_after) } else { Ok(()) }
     }
 
     fn limit_unsent(&self, bytes: usize) -> io::Result<()> {
-        if self.is_tcp {
-            self.inner.limit_unsent(bytes)
-        } else {
-            Ok(())
-        }
+        if self.is_tcp { self.inner.limit_unsent(bytes) } else { Ok(()) }
     }
 
     fn receive(&mut self, room: &mut [u8]) -> io::Result<usize> {

@@ -10,10 +10,10 @@ use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
 use socket2::SockRef;
 
+use super::TransportOptions;
 use super::resolver::{self, Resolver};
 use super::sockets::{Resolved, Socket, SocketEvent, Sockets};
 use super::supplied::SuppliedSocket;
-use super::TransportOptions;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::Mutex;
 use crate::os::socket::{self, OwnedSocket, SEND_FLAGS};

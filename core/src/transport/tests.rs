@@ -203,10 +203,11 @@ fn index_of(envelope: &Envelope) -> u64 {
 #[test]
 fn two_nodes_connect_and_exchange_messages_in_order() {
     let (mut one, mut two) = two_connected();
-    assert!(one
-        .inbound
-        .iter()
-        .any(|inbound| matches!(inbound, Inbound::Connected { peer } if *peer == identity(2))));
+    assert!(
+        one.inbound
+            .iter()
+            .any(|inbound| matches!(inbound, Inbound::Connected { peer } if *peer == identity(2)))
+    );
     let mut sent = 0;
     let mut received = Vec::new();
     drive(&mut [&mut one, &mut two], "exchange", |nodes| {

@@ -1,8 +1,8 @@
 //! Signals to application code that its result is no longer needed.
 
 use std::cell::RefCell;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How often work that waits checks whether it is still wanted.

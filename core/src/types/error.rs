@@ -270,8 +270,7 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 impl Error {
     /// Advice for a node that has lost acknowledged data. It must never lead an operator to delete
     /// the last copy.
-    pub(crate) const REPLACE_NODE: &'static str =
-        "If its groups have a leader without it, empty its directories and start it (with \
+    pub(crate) const REPLACE_NODE: &'static str = "If its groups have a leader without it, empty its directories and start it (with \
         protected connections it is taken back; with plain ones use `raftctl replace`); else delete nothing";
 
     /// An error for a file on this node that is damaged or missing, and cannot be repaired. `what`

@@ -68,8 +68,14 @@ impl GroupEvent {
 const EVENT_FIELDS: &[(&str, &str)] = &[
     ("role", "The replica's new role."),
     ("term", "The current term; at the end of a leadership, the term of its start."),
-    ("index", "The index that the event is about: the snapshot's, the one since which the membership is in force, or the one at which states were compared."),
-    ("node_id", "The leader; the node that sends or receives the snapshot; or the one whose state differs."),
+    (
+        "index",
+        "The index that the event is about: the snapshot's, the one since which the membership is in force, or the one at which states were compared.",
+    ),
+    (
+        "node_id",
+        "The leader; the node that sends or receives the snapshot; or the one whose state differs.",
+    ),
     ("bytes", "The size of the snapshot; during a transfer, the bytes sent or received so far."),
     (
         "total_bytes",

@@ -10,13 +10,13 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::frame::{self, FrameKind, WireFrame};
-use super::{sentence, WireError, PROTOCOL_MAX, PROTOCOL_MIN};
-use crate::deliberate::{is_on, Bug};
+use super::{PROTOCOL_MAX, PROTOCOL_MIN, WireError, sentence};
+use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::printable::is_unprintable;
-use crate::directory::{DirectoryOpening, Receipt, OPENINGS_MAX};
+use crate::directory::{DirectoryOpening, OPENINGS_MAX, Receipt};
 use crate::log::Lsn;
 use crate::types::error::{Code, Error};
-use crate::types::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
+use crate::types::ids::{ADDRESS_BYTES_MAX, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::problem::ProblemKind;
 
@@ -372,8 +372,10 @@ fn openings(numbers: Vec<u64>) -> Result<Vec<DirectoryOpening>, WireError> {
         return Err(WireError::new("a handshake with a damaged list of openings"));
     }
     Ok(numbers
-        .chunks_exact(2)
-        .map(|one| DirectoryOpening { number: one[0], position: one[1] })
+        .as_chunks()
+        .0
+        .iter()
+        .map(|&[number, position]| DirectoryOpening { number, position })
         .collect())
 }
 

@@ -17,12 +17,12 @@ mod tests;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
-use super::bytes::{in_range, put_varint, WireReader, VARINT_BYTES_MAX};
-use super::frame::WireFrame;
 use super::WireError;
+use super::bytes::{VARINT_BYTES_MAX, WireReader, in_range, put_varint};
+use super::frame::WireFrame;
 use crate::replica::ProposalId;
 use crate::types::chain::ByteChain;
-use crate::types::ids::{RaftId, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{NUMBER_LIMIT, RaftId, Uuid};
 use crate::types::message::{Envelope, PeerMessage};
 
 /// Maximum total of entries and proposals in one frame.

@@ -6,8 +6,8 @@
 
 use bytes::BytesMut;
 
-use super::frame::{check_body, position_in, read_header, FrameKind, WireFrame, HEADER_BYTES};
 use super::WireError;
+use super::frame::{FrameKind, HEADER_BYTES, WireFrame, check_body, position_in, read_header};
 
 /// Reassembles large frames, one at a time.
 #[derive(Default)]

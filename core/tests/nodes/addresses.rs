@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use crate::support::membership::{change_at_leader, same_everywhere, waiting};
 use crate::support::{
-    await_problem, cluster_with, eventually, group_options, keeping_nothing, leader, node_options,
-    propose, read, recorder, reopen, start, take_snapshot, transfer, Behaviour, Folder, Member,
-    Messages, TIMEOUT,
+    Behaviour, Folder, Member, Messages, TIMEOUT, await_problem, cluster_with, eventually,
+    group_options, keeping_nothing, leader, node_options, propose, read, recorder, reopen, start,
+    take_snapshot, transfer,
 };
 use libraft::{Change, GroupOptions, InitialMember, Node, NodeOptions, ProblemKind};
 

@@ -2,20 +2,20 @@
 //! found, verified and removed.
 
 use std::path::Path;
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 
-use crate::support::file_machine::{records, FileMachine};
+use crate::support::file_machine::{FileMachine, records};
 use crate::support::{
-    callback, change, cluster, cluster_with, eventually, group_options, keeping_nothing, large,
-    leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
-    start, status, Behaviour, Folder, Hook, Member, Messages, TIMEOUT,
+    Behaviour, Folder, Hook, Member, Messages, TIMEOUT, callback, change, cluster, cluster_with,
+    eventually, group_options, keeping_nothing, large, leader, members_of, node_options, propose,
+    propose_many, read, recorder, reopen, same_texts, start, status,
 };
 use libraft::backup::Archive;
 use libraft::internals::disk::FileSystem;
 use libraft::internals::os::error::TOO_MANY_FILES;
 use libraft::internals::snapshot::DirectoryStorage;
 use libraft::machine::MachineKind;
-use libraft::{backup, Backup, Change, Code, Error, Group, GroupOptions, Node, Role, Storage};
+use libraft::{Backup, Change, Code, Error, Group, GroupOptions, Node, Role, Storage, backup};
 
 pub fn open_archive(path: &Path) -> Arc<dyn Storage> {
     let disk = Arc::new(FileSystem::new(path.to_path_buf()));

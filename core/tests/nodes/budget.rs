@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 
 use crate::support::{
-    eventually, group_options, members_of, node_options, propose, recorder, status, take_snapshot,
-    Behaviour, Folder, Hook, TIMEOUT,
+    Behaviour, Folder, Hook, TIMEOUT, eventually, group_options, members_of, node_options, propose,
+    recorder, status, take_snapshot,
 };
 use libraft::machine::{
     AppliedEntry, Machine, MachineError, MachineKind, MachineResult, SnapshotReader,

@@ -1,12 +1,12 @@
 //! The ways to get the result of a call, and the events of a group.
 
 use std::future::IntoFuture;
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
 
 use crate::support::{
-    cluster, eventually, group_options, leader, members_of, node_options, same_texts, start,
-    transfer, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, cluster, eventually, group_options, leader, members_of,
+    node_options, same_texts, start, transfer,
 };
 use libraft::{Code, GroupEvent, Node, NodeOptions, Outcome};
 

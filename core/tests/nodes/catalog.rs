@@ -8,13 +8,13 @@ use std::time::Duration;
 use libraft::catalog::{CatalogGroup, DeferredFactory, GroupSpec};
 use libraft::machine::{MachineError, MachineKind, MachineResult, Reply};
 use libraft::{
-    stopped, Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
-    MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role,
+    Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
+    MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role, stopped,
 };
 
 use crate::support::{
-    change, eventually, group_options, node_options, propose, read, recorder, status,
-    take_snapshot, Behaviour, Folder, Messages, Probe, TIMEOUT,
+    Behaviour, Folder, Messages, Probe, TIMEOUT, change, eventually, group_options, node_options,
+    propose, read, recorder, status, take_snapshot,
 };
 
 mod clients;

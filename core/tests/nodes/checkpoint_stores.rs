@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::{mpsc, Arc, Condvar, Mutex, MutexGuard};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, mpsc};
 
 use libraft::{
-    stopped, CheckpointStore, Code, Completion, Error, GroupOptions, Node, NodeOptions, Result,
+    CheckpointStore, Code, Completion, Error, GroupOptions, Node, NodeOptions, Result, stopped,
 };
 
 use crate::support::{
-    callback, eventually, group_options, keeping_nothing, leader, members_of, node_options,
-    propose, read, same_texts, start, status, take_snapshot, transfer, Behaviour, Folder, Member,
-    Messages, TIMEOUT,
+    Behaviour, Folder, Member, Messages, TIMEOUT, callback, eventually, group_options,
+    keeping_nothing, leader, members_of, node_options, propose, read, same_texts, start, status,
+    take_snapshot, transfer,
 };
 
 type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -122,9 +122,10 @@ impl CheckpointStore for Store {
         let mut state = self.enter("write")?;
         assert!(deleted.iter().all(|keys| keys.start < keys.end));
         assert!(puts.windows(2).all(|pair| pair[0].0 < pair[1].0));
-        assert!(puts
-            .iter()
-            .all(|(key, value)| key.len() <= 32 && (1..=64 << 10).contains(&value.len())));
+        assert!(
+            puts.iter()
+                .all(|(key, value)| key.len() <= 32 && (1..=64 << 10).contains(&value.len()))
+        );
         let is_kept = |key: &Vec<u8>| !deleted.iter().any(|keys| keys.contains(&&key[..]));
         let kept = state.rows.iter().filter(|(key, _)| is_kept(key)).map(|(_, value)| value.len());
         let added: usize = puts.iter().map(|(_, value)| value.len()).sum();

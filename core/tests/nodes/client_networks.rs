@@ -7,12 +7,12 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
 use libraft::internals::control::{ControlRequest, ControlSession, Endpoints};
-use libraft::internals::wire::{frame, FrameKind, PROTOCOL_MAX};
+use libraft::internals::wire::{FrameKind, PROTOCOL_MAX, frame};
 use libraft::machine::Request;
 use libraft::{Client, ClientRole, Code, Group, InFlight, Machine, Node, NodeOptions, Outcome};
 use libraft::{ProblemKind, Store};
 
-use crate::clients::{alone, connect, key, members, serving, Deferred};
+use crate::clients::{Deferred, alone, connect, key, members, serving};
 use crate::support::proxy::Proxy;
 use crate::support::*;
 

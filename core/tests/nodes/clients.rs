@@ -2,12 +2,12 @@
 
 use std::io;
 use std::net::{Shutdown, TcpStream};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use libraft::internals::printable::printable;
 use libraft::machine::{MachineKind, Opened, Request, RequestHandler};
-use libraft::{generate_client_key, Change, Client, ClientRole, Code, GroupOptions, Machine};
+use libraft::{Change, Client, ClientRole, Code, GroupOptions, Machine, generate_client_key};
 use libraft::{Connector, Node, NodeOptions, Outcome, OwnedSocket, Store};
 
 use crate::support::proxy::Proxy;

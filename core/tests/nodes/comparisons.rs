@@ -1,11 +1,11 @@
 //! Tests of state comparison: members with equal states confirm it, and a diverged
 //! member is identified.
 
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 
 use crate::support::{
-    cluster_with, eventually, hear, leader, listen, propose, status, Behaviour, Folder, Hook,
-    TIMEOUT,
+    Behaviour, Folder, Hook, TIMEOUT, cluster_with, eventually, hear, leader, listen, propose,
+    status,
 };
 use libraft::machine::MachineKind;
 use libraft::{Code, GroupEvent, GroupOptions};

@@ -2,18 +2,18 @@
 //! against the limits.
 
 use std::net::TcpListener;
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
 use crate::support::{
-    callback, cluster, eventually, group_options, members_of, node_options, propose, recorder,
-    Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, cluster, eventually, group_options, members_of,
+    node_options, propose, recorder,
 };
+use libraft::Bytes;
 use libraft::machine::{
     Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, Request,
     RequestHandler, SnapshotWriter,
 };
-use libraft::Bytes;
 use libraft::{Change, Code, GroupOptions, Node, Outcome};
 
 /// Answers `apply` at once. Answers `open` at once if `opens` is set; otherwise it leaves the reply

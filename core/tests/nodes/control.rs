@@ -1,7 +1,7 @@
 //! The control socket: the program's handlers, and clients that misbehave.
 
 use std::collections::HashSet;
-use std::sync::{mpsc, Mutex};
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use libraft::internals::control::{ControlAnswer, ControlRequest, ControlSession};
@@ -11,7 +11,7 @@ use libraft::internals::{ControlClient, Scheduler};
 use libraft::{Bytes, Code, Error, GroupOptions, Outcome, Pending};
 
 use crate::schedulers::open;
-use crate::support::{group_options, members_of, start, Behaviour, Folder, TIMEOUT};
+use crate::support::{Behaviour, Folder, TIMEOUT, group_options, members_of, start};
 
 fn connect(folder: &Folder) -> Box<dyn Stream> {
     local::connect(&folder.node(1), "control", TIMEOUT).unwrap()

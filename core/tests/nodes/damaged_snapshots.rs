@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex};
 
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
-    cluster_with, eventually, form_alone, group_options, keeping_nothing, listen, propose,
-    propose_many, read, recorder, reopen, same_texts, start, status, take_snapshot, Behaviour,
-    Folder, Hook, Member, Messages, TIMEOUT,
+    Behaviour, Folder, Hook, Member, Messages, TIMEOUT, cluster_with, eventually, form_alone,
+    group_options, keeping_nothing, listen, propose, propose_many, read, recorder, reopen,
+    same_texts, start, status, take_snapshot,
 };
 use libraft::machine::MachineKind;
 use libraft::{Code, GroupEvent, GroupOptions, Health};

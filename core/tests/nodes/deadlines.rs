@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::{
-    callback, eventually, group_options, members_of, node_options, propose, recorder, Behaviour,
-    Folder, Hook, TIMEOUT,
+    Behaviour, Folder, Hook, TIMEOUT, callback, eventually, group_options, members_of,
+    node_options, propose, recorder,
 };
+use libraft::Bytes;
 use libraft::machine::{
     AppliedEntry, Apply, Machine, MachineKind, MachineResult, Opened, Reply, Request,
     RequestHandler, SnapshotReader, SnapshotWriter, StateMachine,
 };
-use libraft::Bytes;
 use libraft::{Code, Group, GroupOptions, Node};
 
 /// Never answers `restore_snapshot`.

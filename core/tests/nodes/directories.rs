@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
-    cluster, eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
-    propose_many, recorder, recover, reopen, same_texts, start, status, take_snapshot, transfer,
-    Behaviour, Folder, Member, Messages, TIMEOUT,
+    Behaviour, Folder, Member, Messages, TIMEOUT, cluster, eventually, group_options,
+    keeping_nothing, leader, members_of, node_options, propose, propose_many, recorder, recover,
+    reopen, same_texts, start, status, take_snapshot, transfer,
 };
 use libraft::stopped::{self, StoppedNode};
 use libraft::{Change, Code, Error, GroupOptions, Node, NodeOptions};

@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use libraft::{Cancellation, Code, DirectoryStorage, FileMode, FileSystemAdaptor, GroupOptions};
-use libraft::{Node, NodeOptions, Storage, OBJECT_BYTES_MAX};
+use libraft::{Node, NodeOptions, OBJECT_BYTES_MAX, Storage};
 
 use crate::backups::back_up;
 use crate::support::{
-    cluster_with, eventually, group_options, keeping_nothing, large, members_of, node_options,
-    propose, start, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
+    Behaviour, Folder, Member, TIMEOUT, cluster_with, eventually, group_options, keeping_nothing,
+    large, members_of, node_options, propose, start, take_snapshot,
 };
 
 const ROOT: &str = "root";

@@ -5,9 +5,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::support::{
-    callback, eventually, form_alone, group_options, keeping_nothing, members_of, node_options,
-    propose, read, recorder, reopen, same_texts, status, take_snapshot, Behaviour, Folder, Hook,
-    Messages, Probe, TIMEOUT,
+    Behaviour, Folder, Hook, Messages, Probe, TIMEOUT, callback, eventually, form_alone,
+    group_options, keeping_nothing, members_of, node_options, propose, read, recorder, reopen,
+    same_texts, status, take_snapshot,
 };
 use libraft::{Change, Code, Group, GroupOptions, InitialMember, Node, NodeOptions};
 

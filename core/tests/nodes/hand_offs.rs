@@ -4,7 +4,7 @@
 use std::sync::mpsc;
 
 use crate::support::{
-    group_options, members_of, node_options, recorder, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, group_options, members_of, node_options, recorder,
 };
 use libraft::{Group, GroupOptions, Node, NodeOptions};
 

@@ -10,13 +10,13 @@ use libraft::machine::{
     AppliedEntry, Machine, MachineKind, MachineResult, SnapshotReader, SnapshotWriter,
 };
 use libraft::{
-    generate_backup_key, BackupKey, Change, Code, Error, Group, GroupOptions, Node, ProblemKind,
-    ProposeOptions, StateMachine, Storage,
+    BackupKey, Change, Code, Error, Group, GroupOptions, Node, ProblemKind, ProposeOptions,
+    StateMachine, Storage, generate_backup_key,
 };
 
 use crate::backups::{back_up, hooked, is_block, open_archive};
-use crate::scheduled_backups::{backed_up, outweighing, scheduled, OFTEN_MS, RARELY_MS};
-use crate::support::file_machine::{records, FileMachine};
+use crate::scheduled_backups::{OFTEN_MS, RARELY_MS, backed_up, outweighing, scheduled};
+use crate::support::file_machine::{FileMachine, records};
 use crate::support::*;
 
 fn alone(folder: &Folder, options: impl Fn(GroupOptions) -> GroupOptions) -> Member {

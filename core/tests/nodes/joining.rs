@@ -6,8 +6,8 @@ use libraft::{
 
 use crate::support::membership::{change_at_leader, roles, waiting};
 use crate::support::{
-    eventually, group_options, members_of, node_options, propose, start, status, Behaviour, Folder,
-    Member, TIMEOUT,
+    Behaviour, Folder, Member, TIMEOUT, eventually, group_options, members_of, node_options,
+    propose, start, status,
 };
 
 use MemberRole::{Learner, Voter};

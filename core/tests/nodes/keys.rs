@@ -1,7 +1,7 @@
 //! Proposals with idempotency keys. `keyed_deposits.rs` of the process tests adds kills.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use libraft::machine::{

@@ -3,7 +3,7 @@
 use std::sync::mpsc;
 
 use crate::support::{
-    callback, group_options, members_of, node_options, recorder, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, group_options, members_of, node_options, recorder,
 };
 use libraft::{Group, GroupOptions, Node, NodeOptions};
 

@@ -3,8 +3,8 @@
 use libraft::{Change, Code, GroupOptions, Node, Role};
 
 use crate::support::{
-    change, cluster, eventually, group_options, leader, members_of, node_options, propose,
-    recorder, start, status, transfer, Behaviour, Folder, Member, TIMEOUT,
+    Behaviour, Folder, Member, TIMEOUT, change, cluster, eventually, group_options, leader,
+    members_of, node_options, propose, recorder, start, status, transfer,
 };
 
 fn wait_until_leading(member: &Member) {

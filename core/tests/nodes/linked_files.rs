@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 
 use crate::support::{
-    eventually, form_alone, group_options, keeping_nothing, large, node_options, propose,
-    take_snapshot, Folder, TIMEOUT,
+    Folder, TIMEOUT, eventually, form_alone, group_options, keeping_nothing, large, node_options,
+    propose, take_snapshot,
 };
 use libraft::machine::folder::{read_folder, write_folder};
 use libraft::machine::{

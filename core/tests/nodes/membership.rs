@@ -8,9 +8,9 @@ use crate::support::membership::{
     add_learner, add_voter, change_at_leader, restart_all, roles, same_everywhere, waiting,
 };
 use crate::support::{
-    callback, change, cluster, cluster_to_grow, cluster_with, eventually, group_options,
-    keeping_nothing, leader, members_of, node_options, propose, propose_many, recorder, reopen,
-    start, status, take_snapshot, transfer, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, change, cluster, cluster_to_grow, cluster_with,
+    eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
+    propose_many, recorder, reopen, start, status, take_snapshot, transfer,
 };
 use libraft::{Change, Code, MemberRole, Node, Outcome, Role};
 

@@ -1,7 +1,7 @@
 //! Tests of `memory_bytes_max`, which the groups of a node share.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, RwLock, mpsc};
 use std::time::Duration;
 
 use libraft::machine::MachineError;
@@ -9,8 +9,8 @@ use libraft::{Code, Group, GroupOptions, InitialMember, Node, NodeOptions, Store
 
 use crate::groups::start;
 use crate::support::{
-    eventually, group_options, members_of, node_options, recorder, status, Behaviour, Folder, Hook,
-    Messages, TIMEOUT,
+    Behaviour, Folder, Hook, Messages, TIMEOUT, eventually, group_options, members_of,
+    node_options, recorder, status,
 };
 
 /// On a node with 1 MiB, it exceeds a group's share for batches.

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
 
-use crate::support::file_machine::{records, FileMachine, Seen};
+use crate::support::file_machine::{FileMachine, Seen, records};
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, eventually, form_alone, freeze, group_options, hear, keeping_nothing, large, listen,
-    members_of, node_options, propose, propose_many, read, reopen, status, take_snapshot,
-    Behaviour, Folder, Messages, TIMEOUT,
+    Behaviour, Folder, Messages, TIMEOUT, change, eventually, form_alone, freeze, group_options,
+    hear, keeping_nothing, large, listen, members_of, node_options, propose, propose_many, read,
+    reopen, status, take_snapshot,
 };
 use libraft::internals::os::file::write_all_at;
 use libraft::{Change, Code, Group, GroupEvent, GroupOptions, Node, NodeOptions, Role};

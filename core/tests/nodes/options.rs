@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::support::{
-    group_options, members_of, node_options, recorder, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, group_options, members_of, node_options, recorder,
 };
 use libraft::{Code, Error, GroupOptions, Node, NodeOptions};
 

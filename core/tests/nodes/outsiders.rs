@@ -19,7 +19,7 @@ use libraft::{Change, Code, Credentials, Error, GroupOptions, Node};
 
 use crate::support::membership::roles;
 use crate::support::{
-    cluster, group_options, leader, members_of, node_options, start, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, cluster, group_options, leader, members_of, node_options, start,
 };
 
 /// Dials node `to` as `own`, with a valid certificate.

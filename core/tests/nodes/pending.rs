@@ -2,12 +2,12 @@
 //! or an interpreter with a global lock, does not need a library thread for each callback.
 
 use std::io::{Read, Write};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 
 use crate::support::{
-    callback, eventually, group_options, keeping_nothing, members_of, node_options, propose,
-    propose_many, status, take_snapshot, Folder, TIMEOUT,
+    Folder, TIMEOUT, callback, eventually, group_options, keeping_nothing, members_of,
+    node_options, propose, propose_many, status, take_snapshot,
 };
 use bytes::Bytes;
 use libraft::machine::{

@@ -5,9 +5,9 @@ use crate::support::file_machine::FileMachine;
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
-    callback, change, cluster, cluster_to_grow, eventually, form_alone, freeze, group_options,
-    hear, keeping_nothing, large, leader, listen, members_of, node_options, propose, propose_many,
-    recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, change, cluster, cluster_to_grow, eventually, form_alone,
+    freeze, group_options, hear, keeping_nothing, large, leader, listen, members_of, node_options,
+    propose, propose_many, recorder, start, status, take_snapshot,
 };
 use libraft::internals::ids::FEATURE_LEVEL;
 use libraft::machine::MachineKind;

@@ -1,7 +1,7 @@
 //! Entries that `apply` refuses.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use libraft::machine::{
     AppliedEntry, EntryResult, MachineResult, Refusal, SnapshotReader, SnapshotWriter,

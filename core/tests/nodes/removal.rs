@@ -4,7 +4,7 @@ use crate::support::membership::{
     add_learner, add_voter, change_at_leader, restart_all, roles, same_everywhere, waiting,
 };
 use crate::support::{
-    change, cluster, eventually, leader, propose, reopen, status, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, change, cluster, eventually, leader, propose, reopen, status,
 };
 use libraft::{Change, Code, MemberRole, Outcome};
 

@@ -5,9 +5,9 @@ use crate::support::membership::{
     add_learner, add_voter, change_at_leader, roles, same_everywhere, waiting,
 };
 use crate::support::{
-    cluster, cluster_with, eventually, group_options, keeping_nothing, leader, members_of,
-    node_options, propose, propose_many, reopen, start, status, take_snapshot, transfer, Behaviour,
-    Folder, Member, Messages, TIMEOUT,
+    Behaviour, Folder, Member, Messages, TIMEOUT, cluster, cluster_with, eventually, group_options,
+    keeping_nothing, leader, members_of, node_options, propose, propose_many, reopen, start,
+    status, take_snapshot, transfer,
 };
 use libraft::stopped::StoppedNode;
 use libraft::{Change, Code, GroupOptions, MemberRole, Node, NodeOptions};

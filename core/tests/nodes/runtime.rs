@@ -1,12 +1,12 @@
 //! Tests of the public API with real sockets, threads and files.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use crate::support::{
-    callback, cluster, cluster_with, eventually, group_options, leader, members_of, node_options,
-    propose, read, recorder, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, cluster, cluster_with, eventually, group_options, leader,
+    members_of, node_options, propose, read, recorder,
 };
 use libraft::machine::MachineError;
 use libraft::{Code, GroupOptions, InitialMember, Node, Outcome};

@@ -1,19 +1,19 @@
 //! Tests of `backup_to`: the schedule, the retention, and archives that fail.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use crate::backups::{back_up, hooked, is_block, open_archive, verified};
 use crate::support::{
-    await_problem, change, cluster_with, eventually, group_options, leader, members_of,
-    node_options, propose, read, recorder, reopen, status, transfer, Behaviour, Folder, Member,
-    Messages, TIMEOUT,
+    Behaviour, Folder, Member, Messages, TIMEOUT, await_problem, change, cluster_with, eventually,
+    group_options, leader, members_of, node_options, propose, read, recorder, reopen, status,
+    transfer,
 };
 use libraft::backup::Archive;
 use libraft::machine::MachineKind;
 use libraft::{
-    backup, Change, Code, DirectoryStorage, Error, Group, GroupOptions, GroupStatus, Node, Storage,
+    Change, Code, DirectoryStorage, Error, Group, GroupOptions, GroupStatus, Node, Storage, backup,
 };
 
 /// Each poll of the schedule finds a backup due.
@@ -110,11 +110,7 @@ fn await_more(count: &AtomicUsize, more: usize) {
 /// Every call of `method` fails with `code`.
 fn failing(archive: &Arc<dyn Storage>, method: &'static str, code: Code) -> Arc<dyn Storage> {
     hooked(archive, move |called, _| {
-        if called == method {
-            Err(Error::rejected(code, "out of order"))
-        } else {
-            Ok(())
-        }
+        if called == method { Err(Error::rejected(code, "out of order")) } else { Ok(()) }
     })
 }
 
@@ -205,10 +201,11 @@ fn no_backup_is_removed_for_ones_that_rot_and_an_intact_chain_replaces_them() {
     assert_eq!(await_problem(&node, libraft::ProblemKind::BackupsFail).group_id, Some(1));
     assert!(node.ready().unwrap() && status(&group).ready && !status(&group).healthy);
     assert!(made.iter().all(|it| indexes(&files).contains(it)));
-    assert!(node
-        .metrics()
-        .unwrap()
-        .contains("libraft_group_backup_failed{cluster=\"tests\",group=\"1\"} 1\n"));
+    assert!(
+        node.metrics()
+            .unwrap()
+            .contains("libraft_group_backup_failed{cluster=\"tests\",group=\"1\"} 1\n")
+    );
 
     rots.store(false, SeqCst);
     eventually("health", || node.health().unwrap().healthy.then_some(()));
@@ -382,7 +379,10 @@ fn archives_that_hang_are_named_and_do_not_stop_the_backups_into_another() {
     }
     eventually("they hang", || (calls.load(SeqCst) >= 4).then_some(()));
     backed_up(&start_beside(&node, 1, &open_archive(&folder.node(9))), "a");
-    unhealthy(&node, "group 2: scheduled backups fail: the backup to `backup_to` is overdue: `list` has not returned");
+    unhealthy(
+        &node,
+        "group 2: scheduled backups fail: the backup to `backup_to` is overdue: `list` has not returned",
+    );
     drop(end);
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use libraft::internals::Scheduler;
 use libraft::{Code, Metric, Node, Outcome, Result};
 
-use crate::support::{node_options, Folder};
+use crate::support::{Folder, node_options};
 
 pub fn open(folder: &Folder) -> (Node, Scheduler) {
     let node = Node::open(node_options(folder, 1)).unwrap();

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::support::{
-    cluster, cluster_with, eventually, freeze, group_options, leader, propose, read, reopen,
-    same_texts, status, Behaviour, Folder, Member,
+    Behaviour, Folder, Member, cluster, cluster_with, eventually, freeze, group_options, leader,
+    propose, read, reopen, same_texts, status,
 };
 use libraft::{GroupOptions, Role};
 

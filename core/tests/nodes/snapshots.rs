@@ -3,16 +3,16 @@
 //! peer, and what happens when saving, sending or restoring fails.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::support::proxy::Proxy;
 use crate::support::{
-    callback, change, cluster_to_grow, cluster_with, eventually, group_options, keeping_nothing,
-    leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
-    status, take_snapshot, Behaviour, Folder, Hook, Member, TIMEOUT,
+    Behaviour, Folder, Hook, Member, TIMEOUT, callback, change, cluster_to_grow, cluster_with,
+    eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
+    propose_many, read, recorder, reopen, same_texts, status, take_snapshot,
 };
 use libraft::machine::{
     AppliedEntry, Apply, ConcurrentStateMachine, Machine, MachineError, MachineKind, MachineResult,

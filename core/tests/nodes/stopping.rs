@@ -1,11 +1,11 @@
 //! Tests of stopping groups and closing nodes, from several threads and callbacks at once.
 
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Instant;
 
 use crate::support::{
-    callback, change, cluster, cluster_to_grow, eventually, group_options, members_of,
-    node_options, propose, recorder, reopen, same_texts, Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, TIMEOUT, callback, change, cluster, cluster_to_grow, eventually,
+    group_options, members_of, node_options, propose, recorder, reopen, same_texts,
 };
 use libraft::{Change, Code, GroupOptions, Node};
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex, mpsc};
 
 use libraft::internals::snapshot::DirectoryStorage;
 use libraft::machine::{MachineKind, Request};
@@ -12,9 +12,9 @@ use libraft::{
 
 use crate::pending::{answer, deferring};
 use crate::support::{
-    eventually, group_options, hear, keeping_nothing, leader, listen, members_of, node_options,
-    propose, propose_many, recorder, same_texts, status, take_snapshot, transfer, Behaviour,
-    Folder, Member, Messages, TIMEOUT,
+    Behaviour, Folder, Member, Messages, TIMEOUT, eventually, group_options, hear, keeping_nothing,
+    leader, listen, members_of, node_options, propose, propose_many, recorder, same_texts, status,
+    take_snapshot, transfer,
 };
 
 /// A storage that responds only while the test allows it.

@@ -10,7 +10,7 @@ use libraft::{
     Catalog, ClientRole, Code, DirectoryStorage, GroupOptions, Node, NodeOptions, Store,
 };
 
-use crate::support::{eventually, node_options, Folder, TIMEOUT};
+use crate::support::{Folder, TIMEOUT, eventually, node_options};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {

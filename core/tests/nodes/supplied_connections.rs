@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 
 use crate::support::membership::{same_everywhere, waiting};
 use crate::support::{
-    change, eventually, form_alone, large, node_options, propose, start, take_snapshot, Behaviour,
-    Folder, Member, TIMEOUT,
+    Behaviour, Folder, Member, TIMEOUT, change, eventually, form_alone, large, node_options,
+    propose, start, take_snapshot,
 };
 use libraft::internals::os::socket;
 use libraft::{Change, Code, Connector, Credentials, Node, NodeOptions, OwnedSocket};

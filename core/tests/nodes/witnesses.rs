@@ -6,8 +6,8 @@ use libraft::{Client, Code, GroupOptions, MemberRole, Node, NodeOptions, Store};
 use crate::backups::{back_up, open_archive};
 use crate::support::membership::roles;
 use crate::support::{
-    eventually, group_options, members_of, node_options, propose, propose_many, read, start,
-    status, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
+    Behaviour, Folder, Member, TIMEOUT, eventually, group_options, members_of, node_options,
+    propose, propose_many, read, start, status, take_snapshot,
 };
 
 /// Two servers, and the witness. All get the same options.

@@ -9,11 +9,11 @@ use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use libraft::Bytes;
 use libraft::machine::{
     AppliedEntry, Machine, MachineError, MachineResult, OnDiskStateMachine, PreparedSnapshot,
     SnapshotReader, SnapshotWriter,
 };
-use libraft::Bytes;
 
 const HEAD_BYTES: usize = 12;
 

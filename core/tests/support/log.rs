@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Mutex;
 
 use tracing::field::{Field, Visit};
-use tracing::{span, Level};
+use tracing::{Level, span};
 
 /// All lines of level `info` and above, as `LEVEL message name=value`.
 static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());

@@ -3,8 +3,8 @@
 use libraft::{Change, Group, GroupOptions, MemberRole};
 
 use super::{
-    change, eventually, group_options, keeping_nothing, leader, read, reopen, same_texts,
-    Behaviour, Folder, Member, TIMEOUT,
+    Behaviour, Folder, Member, TIMEOUT, change, eventually, group_options, keeping_nothing, leader,
+    read, reopen, same_texts,
 };
 
 pub fn waiting() -> GroupOptions {

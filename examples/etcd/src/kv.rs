@@ -3,7 +3,7 @@
 use libraft::store::{Compare, Operation, OperationResult, Relation, Target, Txn};
 use tonic::{Request, Response, Status};
 
-use crate::errors::{duplicate_key, to_status, unsupported, EMPTY_KEY, TOO_MANY_OPERATIONS};
+use crate::errors::{EMPTY_KEY, TOO_MANY_OPERATIONS, duplicate_key, to_status, unsupported};
 use crate::proto::{self, k_v_server::KV, *};
 use crate::range::key_range;
 use crate::server::{Replies, Reply, Server};

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use libraft::store::{Renewal, TTL_MAX};
 use libraft::Code;
+use libraft::store::{Renewal, TTL_MAX};
 use tokio_stream::StreamExt;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::errors::{to_status, unsupported, TTL_TOO_LARGE};
+use crate::errors::{TTL_TOO_LARGE, to_status, unsupported};
 use crate::proto::{lease_server::Lease, *};
 use crate::server::{Replies, Reply, Server};
 

@@ -21,7 +21,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use libraft::{ClientRole, Machine, Node, Store};
-use tokio::signal::unix::{signal, SignalKind};
+use tokio::signal::unix::{SignalKind, signal};
 use tonic::transport::server::TcpIncoming;
 
 use options::{Mode, Options};

@@ -1,8 +1,8 @@
 //! A `RangeRequest` as a query of the store. The store neither sorts nor filters by revision, so
 //! such a request reads its whole range.
 
-use libraft::store::{KeyRange, Page, Query};
 use libraft::Bytes;
+use libraft::store::{KeyRange, Page, Query};
 use tonic::Status;
 
 use crate::errors::{EMPTY_KEY, INVALID_SORT};

@@ -1,8 +1,8 @@
 //! What all services share.
 
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use libraft::store::{Revision, StoreStatus};

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::errors::{to_status, COMPACTED};
+use crate::errors::{COMPACTED, to_status};
 use crate::proto::{watch_server::Watch, *};
 use crate::range::key_range;
 use crate::server::{Replies, Reply, Server};

@@ -7,7 +7,7 @@ use libraft::internals::lock::{Condvar, Mutex, MutexGuard};
 use libraft::{Canceller, Code, Error, Result};
 
 use super::submit::Value;
-use super::{libraft_completion, libraft_error, Done, Results};
+use super::{Done, Results, libraft_completion, libraft_error};
 use crate::arena::Arena;
 use crate::boundary::{self, Out};
 use crate::callback::{self, UserPointer};
@@ -18,7 +18,7 @@ use crate::sanitizer;
 pub struct libraft_call;
 
 /// Blocks until a call has completed, and returns its code. Its callback may still be running.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_wait(
     call: *mut libraft_call,
     error: *mut *mut libraft_error,
@@ -31,7 +31,7 @@ pub unsafe extern "C" fn libraft_call_wait(
 
 /// Whether a call has completed. If not, this blocks for up to `wait_ms`, which may be 0. The call
 /// continues after that time.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_poll(
     call: *mut libraft_call,
     wait_ms: u64,
@@ -51,7 +51,7 @@ pub unsafe extern "C" fn libraft_call_poll(
 
 /// Waits for a call, and gets its completion. `position` is that of an entry in a batch, and
 /// otherwise 0. If that entry has failed, this fails with its error.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_completion(
     call: *mut libraft_call,
     position: usize,
@@ -78,7 +78,7 @@ pub unsafe extern "C" fn libraft_call_get_completion(
 
 /// Completes a call with LIBRAFT_ERR_CANCELLED, unless it has completed. Its callback may run
 /// inside this function. A write may still take effect: see the outcome.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_cancel(
     call: *mut libraft_call,
     error: *mut *mut libraft_error,
@@ -89,7 +89,7 @@ pub unsafe extern "C" fn libraft_call_cancel(
 
 /// Frees the handle of a call, and its result. A pending call continues, and its callback or queue
 /// still gets the completion.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_free(call: *mut libraft_call) {
     handle::free(call, drop);
 }

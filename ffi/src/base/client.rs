@@ -7,8 +7,8 @@ use libraft::internals::{CallLimits, Endpoints};
 use libraft::{Client, Result};
 use libraft_shared::calls::Runtime;
 
-use super::submit::{close_and_join, Submission};
-use super::{libraft_call, libraft_call_options, libraft_error, Results};
+use super::submit::{Submission, close_and_join};
+use super::{Results, libraft_call, libraft_call_options, libraft_error};
 use crate::boundary::{self, Input, Out};
 use crate::{callback, handle};
 
@@ -57,7 +57,7 @@ pub(crate) fn limits_of(timeout_ms: u64) -> CallLimits {
 /// Blocks until a node has answered, and fails with LIBRAFT_ERR_UNREACHABLE at the timeout. Also
 /// fails with LIBRAFT_ERR_PERMISSION_DENIED or LIBRAFT_ERR_HANDSHAKE_REFUSED; with LIBRAFT_ERR_BUSY
 /// if the nodes have "clients_max" clients.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_connect(
     options: *const libraft_connect_options,
     client: *mut *mut libraft_client,
@@ -83,7 +83,7 @@ pub unsafe extern "C" fn libraft_client_connect(
 ///
 /// Blocks until the node has started, for up to `timeout_ms`: 0 means two seconds. Fails with
 /// LIBRAFT_ERR_UNREACHABLE, or with LIBRAFT_ERR_PERMISSION_DENIED for another user than the node's.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_attach(
     directory: *const c_char,
     timeout_ms: u64,
@@ -109,7 +109,7 @@ pub unsafe extern "C" fn libraft_client_attach(
 /// If the member fails after it has got the entry, the outcome is unknown: only an entry with a key
 /// in `how` is sent again. Fails as libraft_group_propose does, and with LIBRAFT_ERR_UNSUPPORTED
 /// for a store or the catalog.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_propose(
     client: *mut libraft_client,
     group_id: u64,
@@ -132,7 +132,7 @@ pub unsafe extern "C" fn libraft_client_propose(
 
 /// Closes a client, if it is still open, and frees its handle. Blocks until no callback of its
 /// calls runs or will run. In a callback it only begins to close the client. See CLOSING.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_free(client: *mut libraft_client) {
     handle::free(client, |client| close_and_join(client.close(), || {}));
 }

@@ -5,7 +5,7 @@ use std::ptr::{null, null_mut};
 
 use libraft::{Completion, Error, Outcome, Result};
 
-use super::{libraft_call, libraft_error, LIBRAFT_OK};
+use super::{LIBRAFT_OK, libraft_call, libraft_error};
 use crate::arena::Arena;
 use crate::callback::UserPointer;
 use crate::handle::Lent;

@@ -11,7 +11,7 @@ use crate::handle;
 
 /// All that a node knows of its status, as a JSON object. Its fields may change between versions.
 /// Free `*json` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_diagnostics(
     node: *mut libraft_node,
     json: *mut *const c_char,
@@ -29,7 +29,7 @@ pub unsafe extern "C" fn libraft_node_diagnostics(
 
 /// All that a node knows of a group, as a JSON object with `status` and `members`. Their fields may
 /// change between versions. Free `*json` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_diagnostics(
     group: *mut libraft_group,
     json: *mut *const c_char,

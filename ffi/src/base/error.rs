@@ -1,11 +1,11 @@
 //! Codes and error objects.
 
-use std::ffi::{c_char, CString};
+use std::ffi::{CString, c_char};
 
 use libraft::{Code, Error};
 
 use crate::base::{
-    code_name, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_PANICKED, LIBRAFT_OUTCOME_UNKNOWN,
+    LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_PANICKED, LIBRAFT_OUTCOME_UNKNOWN, code_name,
 };
 use crate::boundary::{self, Out};
 use crate::handle;
@@ -38,7 +38,7 @@ fn c_text(text: &str) -> CString {
 }
 
 /// The code of the error, one of LIBRAFT_ERR_... LIBRAFT_ERR_INVALID_HANDLE if `error` is invalid.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_code(error: *const libraft_error) -> i32 {
     boundary::value(LIBRAFT_ERR_PANICKED, || {
         handle::get(error).map_or(LIBRAFT_ERR_INVALID_HANDLE, |error| error.error.code.number())
@@ -47,7 +47,7 @@ pub unsafe extern "C" fn libraft_error_code(error: *const libraft_error) -> i32 
 
 /// Whether the failed call had an effect: one of LIBRAFT_OUTCOME_... It is APPLIED only for an
 /// entry that has reached `apply`, such as a refused one.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_outcome(error: *const libraft_error) -> i32 {
     boundary::value(LIBRAFT_OUTCOME_UNKNOWN, || {
         handle::get(error).map_or(LIBRAFT_OUTCOME_UNKNOWN, |error| error.error.outcome as i32)
@@ -57,7 +57,7 @@ pub unsafe extern "C" fn libraft_error_outcome(error: *const libraft_error) -> i
 /// A human-readable message, in UTF-8: what happened, to what, and what to do about it. The wording
 /// may change between versions, so do not parse it. It belongs to the error, and is empty if
 /// `error` is NULL or invalid.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_message(error: *const libraft_error) -> *const c_char {
     boundary::value(c"".as_ptr(), || {
         handle::get(error).map_or(c"".as_ptr(), |error| error.message.as_ptr())
@@ -66,14 +66,14 @@ pub unsafe extern "C" fn libraft_error_message(error: *const libraft_error) -> *
 
 /// 1 if the same call may succeed if it is retried, without the risk of applying anything twice;
 /// otherwise 0.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_retriable(error: *const libraft_error) -> i32 {
     boundary::value(0, || handle::get(error).map_or(0, |error| i32::from(error.error.retriable())))
 }
 
 /// The kind of the problem that has made the call fail, one of LIBRAFT_PROBLEM_... 0 if the node
 /// has observed none.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_problem_kind(error: *const libraft_error) -> i32 {
     boundary::value(0, || {
         handle::get(error).map_or(0, |it| it.error.problem.as_ref().map_or(0, |it| it.kind as i32))
@@ -83,7 +83,7 @@ pub unsafe extern "C" fn libraft_error_problem_kind(error: *const libraft_error)
 /// Gets the leader that the error names: its node id, and the address that it advertises to other
 /// nodes. Either output may be NULL. The address belongs to the error. Returns
 /// LIBRAFT_ERR_NO_LEADER if the error names none.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_leader(
     error: *const libraft_error,
     node_id: *mut u64,
@@ -108,14 +108,14 @@ pub unsafe extern "C" fn libraft_error_leader(
 }
 
 /// Frees an error object.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_error_free(error: *mut libraft_error) {
     boundary::value((), || drop(handle::take(error)));
 }
 
 /// The name of a code, such as "NOT_LEADER" for LIBRAFT_ERR_NOT_LEADER. For LIBRAFT_OK it is "OK",
 /// and for an unknown number "UNKNOWN". The string is static.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn libraft_code_name(code: i32) -> *const c_char {
     code_name(code).as_ptr()
 }

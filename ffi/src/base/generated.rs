@@ -1269,7 +1269,7 @@ unsafe impl Record for libraft::QueryAnswer {
 
 /// Generates a secret for the option `cluster_key`. Give all nodes the same one. Free `*text`
 /// with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_generate_cluster_key(
     text: *mut *const c_char,
     error: *mut *mut libraft_error,
@@ -1290,7 +1290,7 @@ pub unsafe extern "C" fn libraft_generate_cluster_key(
 ///
 /// `role` is `read`, `write` or `admin`. `name` appears in the logs of the nodes: 1 to 64
 /// letters, digits and `-._~`. Free `*text` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_generate_client_key(
     cluster_key: *const c_char,
     cluster: *const c_char,
@@ -1325,7 +1325,7 @@ pub unsafe extern "C" fn libraft_generate_client_key(
 /// Finds the newest backup of a group, if there is one. Those of a group that a catalog has
 /// deleted do not count. Fails with LIBRAFT_ERR_CORRUPTED, or as the archive does. By default
 /// the call has no timeout. Result: libraft_call_get_backup; NULL if there is none.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_find_backup(
     archive: *const libraft_storage,
     group_id: u64,
@@ -1350,7 +1350,7 @@ pub unsafe extern "C" fn libraft_find_backup(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_backup(
     call: *mut libraft_call,
     backup: *mut *const libraft_backup,
@@ -1371,7 +1371,7 @@ pub unsafe extern "C" fn libraft_call_get_backup(
 
 /// Lists all backups in an archive. By default the call has no timeout. Result:
 /// libraft_call_get_backup_list.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_list_backups(
     archive: *const libraft_storage,
     how: *const libraft_call_options,
@@ -1393,7 +1393,7 @@ pub unsafe extern "C" fn libraft_list_backups(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_backup_list(
     call: *mut libraft_call,
     backup_list: *mut *const libraft_backup_list,
@@ -1416,7 +1416,7 @@ pub unsafe extern "C" fn libraft_call_get_backup_list(
 /// Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for
 /// all of its chains. Fails with LIBRAFT_ERR_NOT_FOUND if there are none. By default the call
 /// has no timeout.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_remove_backups(
     archive: *const libraft_storage,
     folder: *const c_char,
@@ -1442,7 +1442,7 @@ pub unsafe extern "C" fn libraft_remove_backups(
 /// A client for the groups of this node, and for all groups of its catalog, wherever they run.
 /// It connects as this node, and so needs neither a key nor `clients_max`. Each call returns
 /// another client, with connections of its own.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_client(
     node: *mut libraft_node,
     client: *mut *mut libraft_client,
@@ -1463,7 +1463,7 @@ pub unsafe extern "C" fn libraft_node_client(
 /// group that has another voter.
 ///
 /// The default timeout is 30 seconds. The node stays drained after it.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_drain(
     node: *mut libraft_node,
     how: *const libraft_call_options,
@@ -1480,7 +1480,7 @@ pub unsafe extern "C" fn libraft_node_drain(
 }
 
 /// Lets the node lead again.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_undrain(
     node: *mut libraft_node,
     error: *mut *mut libraft_error,
@@ -1502,7 +1502,7 @@ pub unsafe extern "C" fn libraft_node_undrain(
 /// Fails with LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
 /// LIBRAFT_ERR_MEMBERSHIP_INVALID if others may rely on it; LIBRAFT_ERR_BUSY if its data is in
 /// use.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_forget_group(
     node: *mut libraft_node,
     group_id: u64,
@@ -1520,7 +1520,7 @@ pub unsafe extern "C" fn libraft_node_forget_group(
 }
 
 /// Changes the limits on snapshot transfers, also for those in progress. 0 means no limit.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_limit_snapshots(
     node: *mut libraft_node,
     send_bytes_per_second: u64,
@@ -1539,7 +1539,7 @@ pub unsafe extern "C" fn libraft_node_limit_snapshots(
 
 /// The node's metrics in the Prometheus text format. Serve them with the content type
 /// `text/plain; version=0.0.4`. Free `*text` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_metrics(
     node: *mut libraft_node,
     text: *mut *const c_char,
@@ -1559,7 +1559,7 @@ pub unsafe extern "C" fn libraft_node_metrics(
 
 /// The problems that the node has observed, whether it is ready in spite of them, and whether
 /// its groups remain available without it. Free `*health` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_health(
     node: *mut libraft_node,
     health: *mut *const libraft_health,
@@ -1579,7 +1579,7 @@ pub unsafe extern "C" fn libraft_node_health(
 
 /// The status of the node. Also works after it was closed. Free `*node_status` with
 /// libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_get_status(
     node: *mut libraft_node,
     node_status: *mut *const libraft_node_status,
@@ -1602,7 +1602,7 @@ pub unsafe extern "C" fn libraft_node_get_status(
 ///
 /// If a callback has stopped a group, and no call has reported that, this one fails with its
 /// error. The node is closed all the same.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_close(
     node: *mut libraft_node,
     how: *const libraft_call_options,
@@ -1620,7 +1620,7 @@ pub unsafe extern "C" fn libraft_node_close(
 
 /// Completes when the group has a leader, and this replica has applied every entry that was
 /// committed before the call. The default timeout is 30 seconds.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_wait_ready(
     group: *mut libraft_group,
     how: *const libraft_call_options,
@@ -1639,7 +1639,7 @@ pub unsafe extern "C" fn libraft_group_wait_ready(
 /// A linearizable read: returns what the query callback of the state machine answers on this
 /// node. Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE. Result:
 /// libraft_call_get_query_answer.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_query(
     group: *mut libraft_group,
     data: *const c_void,
@@ -1666,7 +1666,7 @@ pub unsafe extern "C" fn libraft_group_query(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_query_answer(
     call: *mut libraft_call,
     query_answer: *mut *const libraft_query_answer,
@@ -1686,7 +1686,7 @@ pub unsafe extern "C" fn libraft_call_get_query_answer(
 }
 
 /// Follows the answer to a query, on this node.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_watch(
     group: *mut libraft_group,
     data: *const c_void,
@@ -1708,7 +1708,7 @@ pub unsafe extern "C" fn libraft_group_watch(
 
 /// Completes when it is worth proposing again after LIBRAFT_ERR_BUSY or LIBRAFT_ERR_NO_SPACE.
 /// The room is the group's, so others may propose first. The default timeout is 30 seconds.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_wait_for_room(
     group: *mut libraft_group,
     how: *const libraft_call_options,
@@ -1732,7 +1732,7 @@ pub unsafe extern "C" fn libraft_group_wait_for_room(
 /// repeat the call after LIBRAFT_ERR_TIMEOUT: the node stays a learner, and keeps what it has
 /// received. It also fails with LIBRAFT_ERR_MEMBERSHIP_INVALID or LIBRAFT_ERR_UNREACHABLE.
 /// Optional result: libraft_call_get_number.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_change_membership(
     group: *mut libraft_group,
     changes: *const libraft_member_change,
@@ -1752,7 +1752,7 @@ pub unsafe extern "C" fn libraft_group_change_membership(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_number(
     call: *mut libraft_call,
     number: *mut u64,
@@ -1771,7 +1771,7 @@ pub unsafe extern "C" fn libraft_call_get_number(
 
 /// Transfers the leadership to another voter, which keeps it whatever its `priority`. Fails
 /// with LIBRAFT_ERR_NOT_LEADER on a follower. The default timeout is two election timeouts.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_transfer_leadership(
     group: *mut libraft_group,
     to: u64,
@@ -1791,7 +1791,7 @@ pub unsafe extern "C" fn libraft_group_transfer_leadership(
 /// Takes a snapshot of this node's state machine, and returns its index once it is durable.
 /// After LIBRAFT_ERR_SAVE_FAILED the group continues. By default a save that makes progress has
 /// no timeout. Optional result: libraft_call_get_number.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_take_snapshot(
     group: *mut libraft_group,
     how: *const libraft_call_options,
@@ -1813,7 +1813,7 @@ pub unsafe extern "C" fn libraft_group_take_snapshot(
 ///
 /// A failed backup does not harm the group. By default one that makes progress has no timeout.
 /// Optional result: libraft_call_get_backup.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_backup(
     group: *mut libraft_group,
     archive: *const libraft_storage,
@@ -1833,7 +1833,7 @@ pub unsafe extern "C" fn libraft_group_backup(
 
 /// The status of the group's replica on this node. Also works after the group was stopped. Free
 /// `*group_status` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_get_status(
     group: *mut libraft_group,
     group_status: *mut *const libraft_group_status,
@@ -1852,7 +1852,7 @@ pub unsafe extern "C" fn libraft_group_get_status(
 }
 
 /// The members of the group, as far as this node knows them. Free `*members` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_members(
     group: *mut libraft_group,
     members: *mut *const *const libraft_member,
@@ -1876,7 +1876,7 @@ pub unsafe extern "C" fn libraft_group_members(
 /// Stops the group on this node. A leader first transfers the leadership. Pending calls fail
 /// with LIBRAFT_ERR_STOPPED. The data stays, so the group can be started again. By default the
 /// call has no timeout. Stopping a stopped group does nothing.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_stop(
     group: *mut libraft_group,
     how: *const libraft_call_options,
@@ -1897,7 +1897,7 @@ pub unsafe extern "C" fn libraft_group_stop(
 ///
 /// Fails with LIBRAFT_ERR_QUERY_FAILED or LIBRAFT_ERR_TOO_LARGE, and with
 /// LIBRAFT_ERR_UNSUPPORTED for a store or the catalog. Result: libraft_call_get_query_answer.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_query_with(
     client: *mut libraft_client,
     group_id: u64,
@@ -1925,7 +1925,7 @@ pub unsafe extern "C" fn libraft_client_query_with(
 }
 
 /// Follows the answer to a query, on any member. It needs the role `read`.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_watch(
     client: *mut libraft_client,
     group_id: u64,
@@ -1948,7 +1948,7 @@ pub unsafe extern "C" fn libraft_client_watch(
 
 /// Changes the membership of any group, also of a store or the catalog, as a member does. It
 /// needs the role `admin`. So a new node can add itself.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_change_membership(
     client: *mut libraft_client,
     group_id: u64,
@@ -1970,7 +1970,7 @@ pub unsafe extern "C" fn libraft_client_change_membership(
 
 /// Closes the client. Pending calls fail with LIBRAFT_ERR_CLOSED, and a proposal may still take
 /// effect. By default the call has no timeout. Closing a closed client does nothing.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_close(
     client: *mut libraft_client,
     how: *const libraft_call_options,
@@ -1987,7 +1987,7 @@ pub unsafe extern "C" fn libraft_client_close(
 }
 
 /// Completes when libraft_query_watch_take is worth calling again.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_query_watch_ready(
     query_watch: *mut libraft_query_watch,
     how: *const libraft_call_options,
@@ -2004,7 +2004,7 @@ pub unsafe extern "C" fn libraft_query_watch_ready(
 }
 
 /// Ends the iteration, also where it is waiting.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_query_watch_close(
     query_watch: *mut libraft_query_watch,
     error: *mut *mut libraft_error,

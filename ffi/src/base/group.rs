@@ -7,8 +7,8 @@ use libraft_shared::calls;
 
 use super::machine::{self, libraft_state_machine};
 use super::submit::Submission;
+use super::{Results, libraft_event, libraft_group_options, libraft_node};
 use super::{libraft_call, libraft_call_options, libraft_destroy_callback, libraft_error};
-use super::{libraft_event, libraft_group_options, libraft_node, Results};
 use crate::arena::Arena;
 use crate::boundary::{self, Input, Out};
 use crate::callback::{self, OwnedUserData, UserPointer};
@@ -22,7 +22,7 @@ pub struct libraft_group;
 ///
 /// Fails with LIBRAFT_ERR_GROUP_EXISTS, LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT or
 /// LIBRAFT_ERR_ADDRESS_INVALID.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_start(
     node: *mut libraft_node,
     options: *const libraft_group_options,
@@ -51,7 +51,7 @@ pub fn abandon(group: &calls::Group) {
 }
 
 /// Frees a handle of a group. The group keeps running: libraft_node_group gives a new handle.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_free(group: *mut libraft_group) {
     handle::free(group, drop);
 }
@@ -65,7 +65,7 @@ pub unsafe extern "C" fn libraft_group_free(group: *mut libraft_group) {
 ///
 /// Fails with LIBRAFT_ERR_EMPTY_PROPOSAL, LIBRAFT_ERR_TOO_LARGE or LIBRAFT_ERR_OUTCOME_LOST; with
 /// LIBRAFT_ERR_BUSY or LIBRAFT_ERR_NO_SPACE: see libraft_group_wait_for_room.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_propose(
     group: *mut libraft_group,
     data: *const c_void,
@@ -92,7 +92,7 @@ pub unsafe extern "C" fn libraft_group_propose(
 /// Each entry has a completion of its own, and may fail alone. The code of the whole call is that
 /// of the first entry that has failed, and its outcome is unknown unless all have the same.
 /// Optional result: libraft_call_get_completion.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_propose_batch(
     group: *mut libraft_group,
     data: *const c_void,
@@ -122,7 +122,7 @@ pub unsafe extern "C" fn libraft_group_propose_batch(
 /// Makes a read of the program's own state linearizable, on any member. Completes once this replica
 /// has applied every entry that was committed before the call: read the state after that.
 /// Optional result: libraft_call_get_completion, with the index up to which the log is applied.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_read_index(
     group: *mut libraft_group,
     how: *const libraft_call_options,
@@ -171,7 +171,7 @@ pub type libraft_event_callback = Option<
 /// Sets the callback for a group's events, until the group stops. NULL removes it. The previous one
 /// may get one more event before its `destroy`. To track the leader, call this first and then read
 /// the status. If this member leads already, the callback gets LIBRAFT_EVENT_LEADER_START soon.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_set_event_callback(
     group: *mut libraft_group,
     callback: libraft_event_callback,

@@ -5,10 +5,10 @@
 //! statically shares the copy. If it has set a global subscriber, that one stays, and setting a log
 //! callback is an error.
 
-use std::ffi::{c_char, c_void, CString};
+use std::ffi::{CString, c_char, c_void};
 use std::sync::Arc;
 
-use libraft::logging::{set_log_listener, LogLevel, LogListener, LogRecord};
+use libraft::logging::{LogLevel, LogListener, LogRecord, set_log_listener};
 
 use crate::base::error::libraft_error;
 use crate::base::libraft_destroy_callback;
@@ -56,7 +56,7 @@ pub type libraft_log_callback =
 /// nothing: it never writes to standard output or standard error by itself. Fails with
 /// LIBRAFT_ERR_UNSUPPORTED in a Rust program that links the library statically, and has a `tracing`
 /// subscriber.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_set_log_callback(
     level: i32,
     callback: libraft_log_callback,
@@ -105,11 +105,11 @@ fn c_text(text: &str) -> CString {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::error::LIBRAFT_OK;
     use crate::base::LIBRAFT_ERR_INVALID_ARGUMENT;
+    use crate::base::error::LIBRAFT_OK;
     use std::ffi::CStr;
-    use std::sync::atomic::{AtomicI32, Ordering};
     use std::sync::Mutex;
+    use std::sync::atomic::{AtomicI32, Ordering};
 
     #[derive(Default)]
     struct Received {

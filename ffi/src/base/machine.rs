@@ -3,20 +3,20 @@
 use std::ffi::c_void;
 use std::sync::{Arc, OnceLock};
 
+use libraft::Result;
 use libraft::internals::ids::GroupId;
 use libraft::machine::{
     MachineError, MachineKind, QueryHandler, Reply, Request, RequestHandler, Saved, SnapshotSaver,
     SnapshotWriter, StateGuard,
 };
-use libraft::Result;
 
 use crate::base::error::LIBRAFT_PENDING;
 use crate::base::libraft_destroy_callback;
-use crate::base::queue::{libraft_queue, QueueObject};
+use crate::base::queue::{QueueObject, libraft_queue};
 use crate::base::request::{
-    libraft_entry, libraft_request, libraft_request_info, RequestObject, LIBRAFT_REQUEST_APPLY,
-    LIBRAFT_REQUEST_OPEN, LIBRAFT_REQUEST_PREPARE_SNAPSHOT, LIBRAFT_REQUEST_QUERY,
-    LIBRAFT_REQUEST_RESTORE_SNAPSHOT, LIBRAFT_REQUEST_SAVE_SNAPSHOT, LIBRAFT_REQUEST_SYNC,
+    LIBRAFT_REQUEST_APPLY, LIBRAFT_REQUEST_OPEN, LIBRAFT_REQUEST_PREPARE_SNAPSHOT,
+    LIBRAFT_REQUEST_QUERY, LIBRAFT_REQUEST_RESTORE_SNAPSHOT, LIBRAFT_REQUEST_SAVE_SNAPSHOT,
+    LIBRAFT_REQUEST_SYNC, RequestObject, libraft_entry, libraft_request, libraft_request_info,
 };
 use crate::base::results::libraft_results;
 use crate::base::snapshot::{libraft_snapshot_reader, libraft_snapshot_writer};
@@ -237,7 +237,9 @@ impl AdoptedTable {
             LIBRAFT_MACHINE_CONCURRENT => MachineKind::Concurrent,
             LIBRAFT_MACHINE_ON_DISK => MachineKind::OnDisk,
             other => {
-                return Err(boundary::invalid(format!("there is no kind of state machine {other}")))
+                return Err(boundary::invalid(format!(
+                    "there is no kind of state machine {other}"
+                )));
             }
         };
         boundary::flag(table.quick, "quick")?;

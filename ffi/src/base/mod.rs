@@ -22,11 +22,11 @@ pub mod submit;
 
 use std::ffi::{c_char, c_void};
 
-pub use self::call::{libraft_call, Call};
+pub use self::call::{Call, libraft_call};
 pub(crate) use self::client::limits_of;
 pub use self::client::{libraft_client, libraft_connect_options};
-pub use self::storage::{libraft_storage, storage_request, StorageRequestObject};
-pub use self::submit::{libraft_call_options, Answer};
+pub use self::storage::{StorageRequestObject, libraft_storage, storage_request};
+pub use self::submit::{Answer, libraft_call_options};
 pub use self::{completion::*, error::*, generated::*, group::*, log_hook::*, names::*, node::*};
 pub use self::{options::*, query::*, queue::*, request::*, results::*, snapshot::*};
 use crate::arena::Arena;
@@ -39,19 +39,19 @@ pub const LIBRAFT_WAIT_FOREVER: u64 = 0xFFFF_FFFF_FFFF_FFFF;
 pub type libraft_destroy_callback = Option<unsafe extern "C" fn(user_data: *mut c_void)>;
 
 /// The version of the loaded library, such as "1.2.3". The string is static.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn libraft_version() -> *const c_char {
     concat!(env!("CARGO_PKG_VERSION"), "\0").as_ptr().cast()
 }
 
 /// The LIBRAFT_VERSION_NUMBER of the loaded library.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn libraft_version_number() -> i32 {
     LIBRAFT_VERSION_NUMBER
 }
 
 /// Frees a result whose function says so, and all that it points to. Ignores any other address.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn libraft_free(result: *const c_void) {
     boundary::value((), || Arena::free(result));
 }

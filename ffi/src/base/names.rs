@@ -79,7 +79,7 @@ impl NamesObject {
 
 /// Adds the name of an object that the storage has. If `list` was given a prefix, `name` must begin
 /// with it. If this function fails, `list` fails too.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_names_add(
     names: *mut libraft_names,
     name: *const c_char,

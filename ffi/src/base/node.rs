@@ -18,7 +18,7 @@ pub struct libraft_node;
 ///
 /// Fails with LIBRAFT_ERR_DIRECTORY_IN_USE, LIBRAFT_ERR_WRONG_IDENTITY, LIBRAFT_ERR_ADDRESS_IN_USE,
 /// LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_INSECURE_ADDRESS, or an error of the disk.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_open(
     options: *const libraft_node_options,
     node: *mut *mut libraft_node,
@@ -38,14 +38,14 @@ pub unsafe extern "C" fn libraft_node_open(
 
 /// Closes a node, if it is still open, and frees its handle. Blocks until no callback of the node
 /// runs or will run. In a callback it only begins to close the node. See CLOSING.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_free(node: *mut libraft_node) {
     handle::free(node, |node| close_and_join(node.close(), || node.core().join()));
 }
 
 /// Replaces the cluster keys or the certificate while the node runs, without an election. Nodes
 /// that are no longer accepted are disconnected. The node must have been opened with credentials.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_set_credentials(
     node: *mut libraft_node,
     credentials: *const libraft_credentials,
@@ -65,7 +65,7 @@ pub unsafe extern "C" fn libraft_node_set_credentials(
 }
 
 /// Gets a new handle to a group that runs on this node. Fails with LIBRAFT_ERR_GROUP_NOT_FOUND.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_group(
     node: *mut libraft_node,
     group_id: u64,
@@ -87,7 +87,7 @@ pub unsafe extern "C" fn libraft_node_group(
 }
 
 /// The ids of all groups that run on this node, in ascending order. Free `*ids` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_groups(
     node: *mut libraft_node,
     ids: *mut *const u64,

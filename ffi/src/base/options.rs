@@ -10,7 +10,7 @@ use libraft_shared::{Argument, Language, Options, Value};
 
 use super::storage::read_storage;
 use super::{libraft_group_tuning, libraft_node_tuning, libraft_storage};
-use crate::boundary::{self, invalid, optional_text, path, Input};
+use crate::boundary::{self, Input, invalid, optional_text, path};
 use crate::handle;
 
 /// The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.

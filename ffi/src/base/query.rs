@@ -7,7 +7,7 @@ use libraft_shared::calls::QueryOptions;
 
 use super::libraft_query_answer;
 use super::submit::{Answer, Submission};
-use super::{libraft_call, libraft_call_options, libraft_client, libraft_error, Results};
+use super::{Results, libraft_call, libraft_call_options, libraft_client, libraft_error};
 use crate::arena::Arena;
 use crate::boundary::{self, Input, Out};
 use crate::handle;
@@ -45,7 +45,7 @@ impl Input for libraft_query_options {
 
 /// Like libraft_client_query_with, without options. Result: `index` and `result` of
 /// libraft_call_get_completion.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_client_query(
     client: *mut libraft_client,
     group_id: u64,
@@ -77,7 +77,7 @@ pub unsafe extern "C" fn libraft_client_query(
 ///
 /// The watch waits through failovers, restarts and restores. After any other error it has ended,
 /// and fails with LIBRAFT_ERR_CLOSED from then on.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_query_watch_take(
     watch: *mut libraft_query_watch,
     answer: *mut *const libraft_query_answer,
@@ -99,7 +99,7 @@ pub unsafe extern "C" fn libraft_query_watch_take(
 }
 
 /// Closes the watch of a query, and frees its handle.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_query_watch_free(watch: *mut libraft_query_watch) {
     handle::free(watch, |watch| watch.close());
 }

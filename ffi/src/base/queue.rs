@@ -1,8 +1,8 @@
 //! Queues: deliver completions, and requests to state machines, to programs that have an event loop
 //! of their own.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use libraft::internals::lock::Mutex;
@@ -11,8 +11,8 @@ use libraft_shared::{EventFd, Queue};
 
 use crate::arena::Arena;
 use crate::base::error::libraft_error;
-use crate::base::request::{libraft_request_info, RequestObject};
-use crate::base::{libraft_completion, Done};
+use crate::base::request::{RequestObject, libraft_request_info};
+use crate::base::{Done, libraft_completion};
 use crate::boundary::{self, Out};
 use crate::callback::{self, UserPointer};
 use crate::handle;
@@ -80,7 +80,7 @@ impl Event {
 }
 
 /// Opens a queue. `options` may be NULL for the defaults.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_queue_open(
     options: *const libraft_queue_options,
     queue: *mut *mut libraft_queue,
@@ -105,7 +105,7 @@ pub unsafe extern "C" fn libraft_queue_open(
 /// poll, epoll, libuv, libevent and the like. When it is readable, call libraft_queue_poll. Never
 /// read from it, and never close it. On Windows it is a SOCKET, for select, WSAPoll or
 /// uv_poll_init_socket: only 32 bits of a handle are significant.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_queue_fd(
     queue: *const libraft_queue,
     fd: *mut i32,
@@ -127,7 +127,7 @@ pub unsafe extern "C" fn libraft_queue_fd(
 ///
 /// Fails with LIBRAFT_ERR_BUSY if another thread is polling the queue, and with LIBRAFT_ERR_CLOSED
 /// if the queue is freed meanwhile.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_queue_poll(
     queue: *mut libraft_queue,
     count_max: usize,
@@ -153,7 +153,7 @@ pub unsafe extern "C" fn libraft_queue_poll(
 /// Frees a queue, and the events of its last poll. Pending calls continue, but their completions
 /// are lost. Requests that are still in the queue fail. If another thread polls the queue, end that
 /// first: wake it with a completion, such as that of libraft_node_close.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_queue_free(queue: *mut libraft_queue) {
     handle::free(queue, |queue| queue.shut());
 }
@@ -184,7 +184,7 @@ impl QueueObject {
             let room = self.completions_max.saturating_sub(calls);
             (count <= room && bytes <= self.result_bytes_max).then(|| calls + count)
         };
-        match self.outstanding.fetch_update(Ordering::Relaxed, Ordering::Relaxed, admit) {
+        match self.outstanding.try_update(Ordering::Relaxed, Ordering::Relaxed, admit) {
             Ok(_) => Ok(Reservation { queue: self.clone(), count }),
             Err(calls) => Err(Error::rejected(
                 Code::Busy,

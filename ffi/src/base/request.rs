@@ -11,11 +11,11 @@ use libraft::machine::{
 use libraft::{Bytes, Cancellation, Code, Error, Result};
 
 use crate::arena::PointerArray;
-use crate::base::error::{libraft_error, LIBRAFT_OK, LIBRAFT_PENDING};
+use crate::base::error::{LIBRAFT_OK, LIBRAFT_PENDING, libraft_error};
 use crate::base::machine::{Machine, Prepared};
-use crate::base::results::{libraft_results, ResultsObject};
+use crate::base::results::{ResultsObject, libraft_results};
 use crate::base::snapshot::{
-    libraft_snapshot_reader, libraft_snapshot_writer, ReaderObject, WriterObject,
+    ReaderObject, WriterObject, libraft_snapshot_reader, libraft_snapshot_writer,
 };
 use crate::base::storage::storage_request;
 use crate::boundary;
@@ -318,7 +318,7 @@ fn revoke(info: &libraft_request_info) {
 /// that a queue delivered. `code` is LIBRAFT_OK, or any other number for a failure. A failure stops
 /// the group on this node; if the request was a query, or to prepare or save a snapshot, only that
 /// fails. The request becomes invalid, with its entries, data, results, writer and reader.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_request_complete(
     request: *mut libraft_request,
     code: i32,
@@ -337,7 +337,7 @@ pub unsafe extern "C" fn libraft_request_complete(
 
 /// Sets the reason why a request fails. Call this before you answer the request with a failure: the
 /// message then becomes part of the error. `message` is a string in UTF-8.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_request_set_message(
     request: *mut libraft_request,
     message: *const c_char,
@@ -364,7 +364,7 @@ pub unsafe extern "C" fn libraft_request_set_message(
 /// call has timed out. A long-running callback should poll this and return early; its result is
 /// then ignored. Snapshot reads and writes also fail once it is cancelled. Returns 0 otherwise, and
 /// 1 for a request that was answered. Any callback may pass its request.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_request_cancelled(request: *const libraft_request) -> i32 {
     boundary::value(1, || {
         let to_storage: *const storage_request = request.cast();
@@ -380,7 +380,7 @@ pub unsafe extern "C" fn libraft_request_cancelled(request: *const libraft_reque
 /// Reports how far an on-disk state machine has applied the log. Call this before you answer a
 /// LIBRAFT_REQUEST_OPEN request. `applied_index` is the index of the last entry that was applied to
 /// the state machine's durable state; 0 for a new state machine.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_request_set_opened(
     request: *mut libraft_request,
     applied_index: u64,
@@ -418,7 +418,7 @@ impl RequestObject {
 /// Hands over the snapshot that the program prepared. Call this before you answer a
 /// LIBRAFT_REQUEST_PREPARE_SNAPSHOT request. The library never dereferences `snapshot`. It passes
 /// the pointer to save_snapshot, and finally to release_snapshot.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_request_set_snapshot(
     request: *mut libraft_request,
     snapshot: *mut c_void,

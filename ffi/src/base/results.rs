@@ -1,7 +1,7 @@
 //! Results: what a state machine returns for the entries that it applied, or for a query.
 
 use std::collections::BTreeMap;
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::{CStr, c_char, c_void};
 
 use bytes::Bytes;
 use libraft::internals::lock::Mutex;
@@ -93,7 +93,7 @@ impl ResultsObject {
 /// LIBRAFT_ERR_TOO_LARGE if the results of the request have more than 256 MiB together.
 ///
 /// The answer to a query is the result at position 0.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_results_set(
     results: *mut libraft_results,
     position: usize,
@@ -116,7 +116,7 @@ pub unsafe extern "C" fn libraft_results_set(
 ///
 /// The message is cut after 4096 bytes, and bytes that are not UTF-8 are replaced. A query that is
 /// refused fails with LIBRAFT_ERR_QUERY_FAILED.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_results_refuse(
     results: *mut libraft_results,
     position: usize,

@@ -22,7 +22,7 @@ pub struct libraft_snapshot_writer;
 pub struct libraft_snapshot_reader;
 
 /// Writes the next `data_len` bytes of the state. The function either takes all of them or fails.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_snapshot_writer_write(
     writer: *mut libraft_snapshot_writer,
     data: *const c_void,
@@ -42,7 +42,7 @@ pub unsafe extern "C" fn libraft_snapshot_writer_write(
 /// option `state_comparison_interval_ms`. A state machine that always has a hash of its state may
 /// then write that in place of the state. Returns 0 otherwise, and if `writer` is NULL or not a
 /// valid handle.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_snapshot_writer_is_comparison(
     writer: *const libraft_snapshot_writer,
 ) -> i32 {
@@ -56,7 +56,7 @@ pub unsafe extern "C" fn libraft_snapshot_writer_is_comparison(
 /// have other parts before and after. Nothing in the folder may change meanwhile. Owners,
 /// permissions and times are not written. Fails with LIBRAFT_ERR_UNSUPPORTED for what is neither a
 /// file nor a folder, such as a symbolic link.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_snapshot_writer_write_folder(
     writer: *mut libraft_snapshot_writer,
     path: *const c_char,
@@ -76,7 +76,7 @@ pub unsafe extern "C" fn libraft_snapshot_writer_write_folder(
 /// Fills `buffer` with the next `capacity` bytes of the state. `*length` is the number of bytes
 /// that were read, which is less than `capacity` only if the state has ended. Check it: the end of
 /// the state is not an error.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_snapshot_reader_read(
     reader: *mut libraft_snapshot_reader,
     buffer: *mut c_void,
@@ -102,7 +102,7 @@ pub unsafe extern "C" fn libraft_snapshot_reader_read(
 /// this position in the state. It must be empty, or not exist yet. Everything in it is durable on
 /// return. After an error, delete what is in it before you try again. The files of an on-disk state
 /// are hard-linked where possible, and copied otherwise. Either way they are the program's.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_snapshot_reader_read_folder(
     reader: *mut libraft_snapshot_reader,
     path: *const c_char,
@@ -134,7 +134,7 @@ pub struct libraft_snapshot_info {
 }
 
 /// Gets the metadata of the snapshot that `reader` yields. It belongs to the reader.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_snapshot_reader_info(
     reader: *const libraft_snapshot_reader,
     info: *mut *const libraft_snapshot_info,

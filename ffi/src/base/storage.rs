@@ -1,17 +1,17 @@
 //! Storages: where snapshots are kept. The program supplies a table of callbacks, or names a
 //! directory.
 
-use std::ffi::{c_char, c_void, CString};
+use std::ffi::{CString, c_char, c_void};
 use std::sync::Arc;
 
 use libraft::internals::lock::Mutex;
-use libraft::internals::storage::{Storage, OBJECT_BYTES_MAX};
+use libraft::internals::storage::{OBJECT_BYTES_MAX, Storage};
 use libraft::{Cancellation, Code, Error, Result};
 use libraft_shared::calls;
 
-use crate::base::error::{libraft_error, LIBRAFT_OK, LIBRAFT_PENDING};
+use crate::base::error::{LIBRAFT_OK, LIBRAFT_PENDING, libraft_error};
 use crate::base::libraft_destroy_callback;
-use crate::base::names::{libraft_names, NamesObject};
+use crate::base::names::{NamesObject, libraft_names};
 use crate::base::request::libraft_request;
 use crate::boundary::{self, Out};
 use crate::callback::{self, OwnedUserData};
@@ -106,7 +106,7 @@ pub struct libraft_storage_callbacks {
 }
 
 /// Creates a storage from the program's callbacks.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_storage_open(
     callbacks: *const libraft_storage_callbacks,
     storage: *mut *mut libraft_storage,
@@ -145,7 +145,7 @@ fn check(callbacks: &libraft_storage_callbacks) -> Result<()> {
 /// when it is first used. It leaves 32 MiB of the disk free. A `path` of the form
 /// `s3://bucket/prefix` opens that bucket instead, with the environment variables of AWS. Any other
 /// scheme is refused. Blocks.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_storage_open_directory(
     path: *const c_char,
     storage: *mut *mut libraft_storage,
@@ -165,7 +165,7 @@ pub unsafe extern "C" fn libraft_storage_open_directory(
 }
 
 /// Frees the handle of a storage. A node that was opened with the storage keeps using it.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_storage_free(storage: *mut libraft_storage) {
     boundary::value((), || drop(handle::take(storage)));
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use libraft::{Completion, Pending, ProposeOptions, Result};
 
-use super::{libraft_call, libraft_completion, libraft_completion_callback, libraft_queue};
 use super::{Call, Done, Reservation, Results};
+use super::{libraft_call, libraft_completion, libraft_completion_callback, libraft_queue};
 use crate::arena::{Arena, PointerArray};
 use crate::boundary::{self, Out};
 use crate::callback::{self, UserPointer};
@@ -168,7 +168,7 @@ impl Submission {
             (Some(callback), true) => Destination::Callback { callback, is_quick },
             (None, false) => Destination::Queue(handle::get(how.queue)?.reserve(count)?),
             (Some(_), false) => {
-                return Err(boundary::invalid("set `callback` or `queue`, not both"))
+                return Err(boundary::invalid("set `callback` or `queue`, not both"));
             }
         };
         let user_data = UserPointer(how.user_data);

@@ -12,7 +12,7 @@ use crate::base::error::libraft_error;
 use crate::base::libraft_destroy_callback;
 use crate::base::request::libraft_request;
 use crate::base::storage::with_request;
-use crate::base::{libraft_extension, Extension};
+use crate::base::{Extension, libraft_extension};
 use crate::boundary::{self, Out};
 use crate::callback::{self, OwnedUserData};
 use crate::handle;
@@ -121,7 +121,7 @@ pub struct libraft_checkpoint_callbacks {
 
 /// Creates a checkpoint store from the program's callbacks, for `extensions` in
 /// libraft_node_options.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_checkpoint_store_open(
     callbacks: *const libraft_checkpoint_callbacks,
     store: *mut *mut libraft_extension,
@@ -157,7 +157,7 @@ fn check(callbacks: &libraft_checkpoint_callbacks) -> Result<()> {
 
 /// Sets the key that the callback `first` has found, and its value. If this function fails, or is
 /// called twice, `first` fails too.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lookup_set(
     lookup: *mut libraft_lookup,
     key: *const c_void,

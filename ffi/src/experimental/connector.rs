@@ -1,6 +1,6 @@
 //! Connections that the program supplies.
 
-use std::ffi::{c_char, c_int, c_void, CString};
+use std::ffi::{CString, c_char, c_int, c_void};
 use std::io;
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::base::libraft_destroy_callback;
 use crate::base::node::libraft_node;
 use crate::base::request::libraft_request;
 use crate::base::storage::with_request;
-use crate::base::{libraft_extension, Extension};
+use crate::base::{Extension, libraft_extension};
 use crate::boundary::{self, Out};
 use crate::callback::OwnedUserData;
 use crate::handle;
@@ -44,7 +44,7 @@ pub type libraft_connect_callback = Option<
 /// proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
 /// them. See libraft_node_accept for the other end, and `docs/guides/connections.md`. Pass it in
 /// `extensions` of libraft_node_options, together with `credentials`.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_connector_open(
     callback: libraft_connect_callback,
     user_data: *mut c_void,
@@ -72,7 +72,7 @@ pub unsafe extern "C" fn libraft_connector_open(
 /// the bytes of that node that the program has read from it, at most 64 KiB. The peer is
 /// authenticated later, like one that connects to `listen_address`. The node needs `credentials`.
 /// The library owns the socket, and closes it if this function fails.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_node_accept(
     node: *mut libraft_node,
     descriptor: c_int,

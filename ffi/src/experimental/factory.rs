@@ -72,7 +72,7 @@ pub struct libraft_group_factory {
 /// Sets the options and the state machine of a replica, in place of any that were set before. The
 /// options have the group's id, and neither `initial_members` nor `restore_from`. The replica
 /// starts after the callback has returned LIBRAFT_OK.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_replica_set(
     replica: *mut libraft_replica,
     options: *const libraft_group_options,

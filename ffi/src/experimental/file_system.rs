@@ -1,6 +1,6 @@
 //! File-system adaptors: a table of file operations that becomes a storage.
 
-use std::ffi::{c_char, c_void, CString};
+use std::ffi::{CString, c_char, c_void};
 use std::io;
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use libraft_shared::calls;
 
 use crate::base::error::libraft_error;
 use crate::base::libraft_destroy_callback;
-use crate::base::names::{libraft_names, NamesObject};
+use crate::base::names::{NamesObject, libraft_names};
 use crate::base::request::libraft_request;
 use crate::base::storage::{libraft_storage, with_request};
 use crate::boundary::{self, Out};
@@ -159,7 +159,7 @@ pub struct libraft_file_system_adaptor {
 /// Creates a storage for snapshots or backups in the folder `root` of the program's file system.
 /// The folder must exist, durably, when the storage is first used. Its files are those of
 /// libraft_storage_open_directory. This function calls no callback but `destroy`, if it fails.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_storage_open_file_system(
     adaptor: *const libraft_file_system_adaptor,
     root: *const c_char,

@@ -111,7 +111,7 @@ unsafe impl Record for libraft::catalog::CatalogGroup {
 
 /// The catalog's own group. Change its members to add a node to the cluster, or to remove one
 /// that has no replicas.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_get_group(
     catalog: *mut libraft_catalog,
     group: *mut *mut libraft_group,
@@ -129,7 +129,7 @@ pub unsafe extern "C" fn libraft_catalog_get_group(
 
 /// Completes when the catalog has caught up on this node, and has started the node's groups.
 /// Fails with LIBRAFT_ERR_OPEN_FAILED if the factory has. The default timeout is 30 seconds.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_wait_ready(
     catalog: *mut libraft_catalog,
     how: *const libraft_call_options,
@@ -153,7 +153,7 @@ pub unsafe extern "C" fn libraft_catalog_wait_ready(
 /// LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the catalog;
 /// LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE. Optional
 /// result: libraft_call_get_catalog_group.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_create_group(
     catalog: *mut libraft_catalog,
     spec: *const libraft_group_spec,
@@ -172,7 +172,7 @@ pub unsafe extern "C" fn libraft_catalog_create_group(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_catalog_group(
     call: *mut libraft_call,
     catalog_group: *mut *const libraft_catalog_group,
@@ -198,7 +198,7 @@ pub unsafe extern "C" fn libraft_call_get_catalog_group(
 /// Fails with LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_UNKNOWN_MEMBER or
 /// LIBRAFT_ERR_MEMBERSHIP_INVALID; LIBRAFT_ERR_OVERWRITTEN if another call has undone the move.
 /// Optional result: libraft_call_get_catalog_group.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_move_replica(
     catalog: *mut libraft_catalog,
     group_id: u64,
@@ -224,7 +224,7 @@ pub unsafe extern "C" fn libraft_catalog_move_replica(
 
 /// Like libraft_catalog_move_replica, for any new set of members, also a larger or a smaller
 /// one. Optional result: libraft_call_get_catalog_group.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_set_members(
     catalog: *mut libraft_catalog,
     group_id: u64,
@@ -251,7 +251,7 @@ pub unsafe extern "C" fn libraft_catalog_set_members(
 
 /// Deletes a group and its data for good. Completes when every member that this node can reach
 /// has deleted its replica. Backups stay. Fails with LIBRAFT_ERR_GROUP_NOT_FOUND.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_delete_group(
     catalog: *mut libraft_catalog,
     group_id: u64,
@@ -270,7 +270,7 @@ pub unsafe extern "C" fn libraft_catalog_delete_group(
 
 /// All groups of the catalog, sorted by id. The read is linearizable. Result:
 /// libraft_call_get_catalog_groups.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_list_groups(
     catalog: *mut libraft_catalog,
     how: *const libraft_call_options,
@@ -287,7 +287,7 @@ pub unsafe extern "C" fn libraft_catalog_list_groups(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_catalog_groups(
     call: *mut libraft_call,
     catalog_groups: *mut *const *const libraft_catalog_group,

@@ -24,7 +24,7 @@ pub struct libraft_catalog;
 ///
 /// `options` are those of the catalog's own group, the same on all nodes: `initial_members` lists
 /// its voters. Any other node waits until it is added to that group, usually as a learner.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_start(
     node: *mut libraft_node,
     options: *const libraft_group_options,
@@ -51,7 +51,7 @@ pub unsafe extern "C" fn libraft_catalog_start(
 ///
 /// The stores get the catalog's `options`. If those have a store directory, each has a folder of
 /// its own in that, unless its `data` begins with "memory".
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_start_stores(
     node: *mut libraft_node,
     options: *const libraft_group_options,
@@ -70,7 +70,7 @@ pub unsafe extern "C" fn libraft_catalog_start_stores(
 }
 
 /// Frees the handle of a catalog. The catalog runs until its group is stopped or the node closes.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_catalog_free(catalog: *mut libraft_catalog) {
     handle::free(catalog, drop);
 }
@@ -78,7 +78,7 @@ pub unsafe extern "C" fn libraft_catalog_free(catalog: *mut libraft_catalog) {
 /// Creates the option `store_directory`: a store keeps its keys in a file in this directory,
 /// instead of in memory. Pass it in `extensions` of libraft_group_options. A member that has joined
 /// its group must be emptied before it adds or drops this option.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_directory_open(
     path: *const c_char,
     directory: *mut *mut libraft_extension,
@@ -96,7 +96,7 @@ pub unsafe extern "C" fn libraft_store_directory_open(
 }
 
 /// Frees the handle of an extension. A node or a group that has it keeps using it.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_extension_free(extension: *mut libraft_extension) {
     handle::free(extension, drop);
 }

@@ -114,7 +114,7 @@ unsafe fn read_options(
 
 /// Describes a stopped node and its groups, as `raftctl inspect` does. It writes neither to the
 /// directories nor to the checkpoint store. Free `*node` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_inspect(
     options: *const libraft_node_options,
     node: *mut *const libraft_stopped_node,
@@ -134,7 +134,7 @@ pub unsafe extern "C" fn libraft_stopped_inspect(
 /// Reads and checks every entry of a stopped node, and every snapshot in its snapshot directory, as
 /// `raftctl verify` does. It writes nothing. Fails with LIBRAFT_ERR_CORRUPTED, whose message has a
 /// line for each damaged part.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_verify(
     options: *const libraft_node_options,
     error: *mut *mut libraft_error,
@@ -147,7 +147,7 @@ pub unsafe extern "C" fn libraft_stopped_verify(
 
 /// Describes a stopped node for libraft_stopped_plan, as `raftctl recover inventory` does. It
 /// writes nothing. `*inventory` is the text of a file; free it with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_inventory(
     options: *const libraft_node_options,
     inventory: *mut *const c_char,
@@ -169,7 +169,7 @@ pub unsafe extern "C" fn libraft_stopped_inventory(
 /// `*plan` is the text of a file; free it with libraft_free.
 ///
 /// Fails with LIBRAFT_ERR_UNKNOWN_MEMBER if a member has no inventory and is not named as lost.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_plan(
     inventories: *const *const c_char,
     inventories_count: usize,
@@ -195,7 +195,7 @@ pub unsafe extern "C" fn libraft_stopped_plan(
 
 /// Says what a plan keeps, what may be lost, and what needs a backup, in text for the operator.
 /// Free `*description` with libraft_free.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_describe_plan(
     plan: *const c_char,
     description: *mut *const c_char,
@@ -220,7 +220,7 @@ pub unsafe extern "C" fn libraft_stopped_describe_plan(
 /// show the operator the result of libraft_stopped_describe_plan first, and have them confirm that
 /// no lost node can start. Fails with LIBRAFT_ERR_INVALID_ARGUMENT, and changes nothing, if the
 /// plan was not made from this directory as it is now.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_apply(
     options: *const libraft_node_options,
     plan: *const c_char,
@@ -241,7 +241,7 @@ pub unsafe extern "C" fn libraft_stopped_apply(
 ///
 /// A group that has formed requires 1 as `force`; otherwise pass 0. That can lose acknowledged
 /// writes: use it only if the node was removed from the group.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_forget_group(
     options: *const libraft_node_options,
     group_id: u64,
@@ -259,7 +259,7 @@ pub unsafe extern "C" fn libraft_stopped_forget_group(
 
 /// Lets a stopped node start although its directory has a `mark`, as `raftctl lift-mark --force`
 /// does. This can lose acknowledged writes, unless the member that caused the mark was wrong.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_stopped_lift_mark(
     options: *const libraft_node_options,
     error: *mut *mut libraft_error,

@@ -537,7 +537,7 @@ unsafe impl Record for libraft::store::StoreStatus {
 }
 
 /// Completes when this member has caught up with the leader. The default timeout is 30 seconds.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_wait_ready(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -555,7 +555,7 @@ pub unsafe extern "C" fn libraft_store_wait_ready(
 
 /// Reads one key linearizably, if it exists. Result: libraft_call_get_item; NULL if there is
 /// none.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_get(
     store: *mut libraft_store,
     key: *const c_void,
@@ -575,7 +575,7 @@ pub unsafe extern "C" fn libraft_store_get(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_item(
     call: *mut libraft_call,
     item: *mut *const libraft_store_item,
@@ -596,7 +596,7 @@ pub unsafe extern "C" fn libraft_call_get_item(
 
 /// Reads a range linearizably. All items belong to one revision. Fails with
 /// LIBRAFT_ERR_COMPACTED or LIBRAFT_ERR_FUTURE_REVISION. Result: libraft_call_get_page.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_range(
     store: *mut libraft_store,
     range: *const libraft_store_key_range,
@@ -622,7 +622,7 @@ pub unsafe extern "C" fn libraft_store_range(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_page(
     call: *mut libraft_call,
     page: *mut *const libraft_store_page,
@@ -643,7 +643,7 @@ pub unsafe extern "C" fn libraft_call_get_page(
 
 /// Creates or replaces a key. Returns the revision of the change. Fails as libraft_store_txn
 /// does. Optional result: libraft_call_get_number.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_put(
     store: *mut libraft_store,
     key: *const c_void,
@@ -668,7 +668,7 @@ pub unsafe extern "C" fn libraft_store_put(
 }
 
 /// Deletes a key. Returns whether it existed. Optional result: libraft_call_get_flag.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_delete(
     store: *mut libraft_store,
     key: *const c_void,
@@ -690,7 +690,7 @@ pub unsafe extern "C" fn libraft_store_delete(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_flag(
     call: *mut libraft_call,
     flag: *mut i32,
@@ -708,7 +708,7 @@ pub unsafe extern "C" fn libraft_call_get_flag(
 }
 
 /// Deletes a range. Returns how many keys it had. Optional result: libraft_call_get_number.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_delete_range(
     store: *mut libraft_store,
     range: *const libraft_store_key_range,
@@ -730,7 +730,7 @@ pub unsafe extern "C" fn libraft_store_delete_range(
 
 /// Puts `value` if the key has the value `expected`; with NULL, if it does not exist. Returns
 /// whether the key was put. Fails as libraft_store_txn does. Result: libraft_call_get_flag.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_compare_and_set(
     store: *mut libraft_store,
     key: *const c_void,
@@ -765,7 +765,7 @@ pub unsafe extern "C" fn libraft_store_compare_and_set(
 /// value. A key that does not exist counts as 0. The key keeps its lease. Fails as
 /// libraft_store_txn does. In C, `amount` has no default. Optional result:
 /// libraft_call_get_integer.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_increment(
     store: *mut libraft_store,
     key: *const c_void,
@@ -789,7 +789,7 @@ pub unsafe extern "C" fn libraft_store_increment(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_integer(
     call: *mut libraft_call,
     integer: *mut i64,
@@ -813,7 +813,7 @@ pub unsafe extern "C" fn libraft_call_get_integer(
 /// MiB; LIBRAFT_ERR_LEASE_LOST if a put names a lease that has ended;
 /// LIBRAFT_ERR_IDEMPOTENCY_CONFLICT; or LIBRAFT_ERR_QUOTA_EXCEEDED. Nothing has changed then.
 /// Result: libraft_call_get_txn_result.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_txn(
     store: *mut libraft_store,
     txn: *const libraft_store_transaction,
@@ -832,7 +832,7 @@ pub unsafe extern "C" fn libraft_store_txn(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_txn_result(
     call: *mut libraft_call,
     txn_result: *mut *const libraft_store_txn_result,
@@ -854,7 +854,7 @@ pub unsafe extern "C" fn libraft_call_get_txn_result(
 
 /// The current revision, read linearizably. An empty store has revision 1. Result:
 /// libraft_call_get_number.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_revision(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -877,7 +877,7 @@ pub unsafe extern "C" fn libraft_store_revision(
 /// continue after its revision. Fails with LIBRAFT_ERR_COMPACTED, or with LIBRAFT_ERR_NO_LEADER
 /// if this member has lost contact with its group. In C, `wait_ms` has no default. Result:
 /// libraft_call_get_changes.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_changes(
     store: *mut libraft_store,
     range: *const libraft_store_key_range,
@@ -904,7 +904,7 @@ pub unsafe extern "C" fn libraft_store_changes(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_changes(
     call: *mut libraft_call,
     changes: *mut *const libraft_store_change_list,
@@ -925,7 +925,7 @@ pub unsafe extern "C" fn libraft_call_get_changes(
 
 /// Drops the history before `revision`. This also happens automatically. Fails with
 /// LIBRAFT_ERR_COMPACTED if it has happened already, or with LIBRAFT_ERR_FUTURE_REVISION.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_compact(
     store: *mut libraft_store,
     revision: u64,
@@ -945,7 +945,7 @@ pub unsafe extern "C" fn libraft_store_compact(
 /// Renews a lease for a holder elsewhere, such as a client of this program. Returns its TTL.
 /// Fails with LIBRAFT_ERR_LEASE_LOST if it has ended. Optional result: libraft_call_get_number,
 /// in milliseconds.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_renew_lease(
     store: *mut libraft_store,
     lease: u64,
@@ -971,7 +971,7 @@ pub unsafe extern "C" fn libraft_store_renew_lease(
 /// Ends any lease, and deletes its keys. Returns the revision afterwards. Its holder may count
 /// it as valid until its next renewal. Fails with LIBRAFT_ERR_LEASE_LOST if it has ended.
 /// Optional result: libraft_call_get_number.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_revoke_lease(
     store: *mut libraft_store,
     lease: u64,
@@ -991,7 +991,7 @@ pub unsafe extern "C" fn libraft_store_revoke_lease(
 
 /// The status of a lease, read linearizably, unless it has ended. Result:
 /// libraft_call_get_lease_info; NULL if there is none.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_lease_info(
     store: *mut libraft_store,
     lease: u64,
@@ -1010,7 +1010,7 @@ pub unsafe extern "C" fn libraft_store_lease_info(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_lease_info(
     call: *mut libraft_call,
     lease_info: *mut *const libraft_lease_info,
@@ -1031,7 +1031,7 @@ pub unsafe extern "C" fn libraft_call_get_lease_info(
 
 /// The ids of all leases in ascending order, read linearizably. Result:
 /// libraft_call_get_numbers.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_leases(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -1048,7 +1048,7 @@ pub unsafe extern "C" fn libraft_store_leases(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_numbers(
     call: *mut libraft_call,
     numbers: *mut *const u64,
@@ -1072,7 +1072,7 @@ pub unsafe extern "C" fn libraft_call_get_numbers(
 /// The key that holds the lock `name`, read linearizably, unless the lock is free. Its value is
 /// the holder's `value`, and its `create_revision` the token. Result: libraft_call_get_item;
 /// NULL if there is none.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_holder(
     store: *mut libraft_store,
     name: *const c_void,
@@ -1093,7 +1093,7 @@ pub unsafe extern "C" fn libraft_store_holder(
 
 /// The store's group: its members, status, snapshots and backups. Do not propose to it. Fails
 /// with LIBRAFT_ERR_NOT_FOUND if another process runs the node.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_group(
     store: *mut libraft_store,
     group: *mut *mut libraft_group,
@@ -1111,7 +1111,7 @@ pub unsafe extern "C" fn libraft_store_group(
 
 /// The status of the store, as this member has applied it. Result:
 /// libraft_call_get_store_status.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_get_status(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -1128,7 +1128,7 @@ pub unsafe extern "C" fn libraft_store_get_status(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_store_status(
     call: *mut libraft_call,
     store_status: *mut *const libraft_store_status,
@@ -1149,7 +1149,7 @@ pub unsafe extern "C" fn libraft_call_get_store_status(
 
 /// The health of the store's node, from whichever process runs it. Result:
 /// libraft_call_get_health.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_health(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -1166,7 +1166,7 @@ pub unsafe extern "C" fn libraft_store_health(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_health(
     call: *mut libraft_call,
     health: *mut *const libraft_health,
@@ -1187,7 +1187,7 @@ pub unsafe extern "C" fn libraft_call_get_health(
 
 /// The metrics of the store's node in the Prometheus text format, from whichever process runs
 /// it. Result: libraft_call_get_text.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_metrics(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -1204,7 +1204,7 @@ pub unsafe extern "C" fn libraft_store_metrics(
 }
 
 /// Waits for a call, and gets its result: see CALLS.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_get_text(
     call: *mut libraft_call,
     text: *mut *const c_char,
@@ -1224,7 +1224,7 @@ pub unsafe extern "C" fn libraft_call_get_text(
 /// Closes the store in this process: stops its group, or closes the node that `open` has
 /// opened. Waits fail with LIBRAFT_ERR_CLOSED. Leases and locks that are still held count as
 /// lost, and expire. By default the call has no timeout. Closing a closed store does nothing.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_close(
     store: *mut libraft_store,
     how: *const libraft_call_options,
@@ -1242,7 +1242,7 @@ pub unsafe extern "C" fn libraft_store_close(
 
 /// The revision through which all events have been returned. A watch after it, on any member,
 /// continues without a gap. It repeats the events of a revision that was returned in part.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_watch_revision(
     watch: *mut libraft_watch,
     number: *mut u64,
@@ -1261,7 +1261,7 @@ pub unsafe extern "C" fn libraft_watch_revision(
 }
 
 /// Completes when libraft_watch_take is worth calling again.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_watch_ready(
     watch: *mut libraft_watch,
     how: *const libraft_call_options,
@@ -1278,7 +1278,7 @@ pub unsafe extern "C" fn libraft_watch_ready(
 }
 
 /// Ends the iteration, also where it is waiting.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_watch_close(
     watch: *mut libraft_watch,
     error: *mut *mut libraft_error,

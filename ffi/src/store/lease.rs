@@ -6,11 +6,11 @@ use std::time::Duration;
 use libraft::Bytes;
 use libraft_shared::calls::{Lease, LeaseOptions, Lock};
 
-use super::{libraft_store, libraft_store_compare, libraft_store_lock_options, registry};
 use super::{LIBRAFT_STORE_RELATION_EQUAL, LIBRAFT_STORE_TARGET_CREATE_REVISION};
+use super::{libraft_store, libraft_store_compare, libraft_store_lock_options, registry};
 use crate::arena::{Arena, Record};
-use crate::base::{call, libraft_call, libraft_call_options, libraft_error, submit, Answer};
-use crate::boundary::{self, invalid, Input, Out};
+use crate::base::{Answer, call, libraft_call, libraft_call_options, libraft_error, submit};
+use crate::boundary::{self, Input, Out, invalid};
 use crate::handle;
 
 /// A lease or a lock that this process holds: see LEASES AND LOCKS.
@@ -77,7 +77,7 @@ impl Input for libraft_bytes {
 
 /// Takes a lease that ends when it has not been renewed for `ttl_ms`: from 100 to a year, and best
 /// at least five election timeouts. Result: libraft_call_take_lease.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_lease(
     store: *mut libraft_store,
     ttl_ms: u64,
@@ -105,7 +105,7 @@ pub unsafe extern "C" fn libraft_store_lease(
 /// Completes when this call holds the lock `name`, also through elections and outages. Waiters
 /// acquire it in the order of their arrival. A lock is not reentrant. By default the call has no
 /// timeout. If it fails or is cancelled, it holds nothing. Result: libraft_call_take_lease.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_lock(
     store: *mut libraft_store,
     name: *const c_void,
@@ -130,7 +130,7 @@ pub unsafe extern "C" fn libraft_store_lock(
 
 /// Acquires the lock `name` if it is free. Fails with LIBRAFT_ERR_BUSY while no lock is granted
 /// after a restore or a recovery. Result: libraft_call_take_lease; NULL if it has another holder.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_try_lock(
     store: *mut libraft_store,
     name: *const c_void,
@@ -156,7 +156,7 @@ pub unsafe extern "C" fn libraft_store_try_lock(
 
 /// Waits for a call, and takes its lease or lock, which the caller then owns. That works once. One
 /// that is never taken is freed with the call.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_take_lease(
     call: *mut libraft_call,
     lease: *mut *mut libraft_lease,
@@ -172,7 +172,7 @@ pub unsafe extern "C" fn libraft_call_take_lease(
 }
 
 /// The id of a lease, for a put. If the handle is invalid, it is UINT64_MAX, so that the put fails.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_id(lease: *const libraft_lease) -> u64 {
     number(lease, u64::MAX, |held| match held {
         Held::Lease(lease) => lease.id(),
@@ -181,7 +181,7 @@ pub unsafe extern "C" fn libraft_lease_id(lease: *const libraft_lease) -> u64 {
 }
 
 /// The TTL of a lease. 0 if the handle is invalid.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_ttl_ms(lease: *const libraft_lease) -> u64 {
     number(lease, 0, |held| match held {
         Held::Lease(lease) => boundary::milliseconds(lease.ttl()),
@@ -191,7 +191,7 @@ pub unsafe extern "C" fn libraft_lease_ttl_ms(lease: *const libraft_lease) -> u6
 
 /// How much longer the lease is certain to last, unless it is revoked, the key of its lock is
 /// deleted, or the group is restored or recovered. 0 once it is lost, or if the handle is invalid.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_valid_for_ms(lease: *const libraft_lease) -> u64 {
     number(lease, 0, |held| match held {
         Held::Lease(lease) => boundary::milliseconds(lease.valid_for()),
@@ -200,7 +200,7 @@ pub unsafe extern "C" fn libraft_lease_valid_for_ms(lease: *const libraft_lease)
 }
 
 /// The fencing token of a lock. Every later holder has a higher one. 0 for any other handle.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_token(lock: *const libraft_lease) -> u64 {
     number(lock, 0, |held| match held {
         Held::Lease(_) => 0,
@@ -214,7 +214,7 @@ fn number(lease: *const libraft_lease, if_invalid: u64, get: fn(&Held) -> u64) -
 
 /// Fills in a comparison that holds as long as the store counts this as the holder of the lock. Set
 /// its `struct_size` first. Its `key` is the holder's key in the store, and belongs to the lock.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_guard(
     lock: *const libraft_lease,
     guard: *mut libraft_store_compare,
@@ -242,7 +242,7 @@ pub unsafe extern "C" fn libraft_lease_guard(
 
 /// Renews a lease that is no lock. Fails with LIBRAFT_ERR_LEASE_LOST if it has ended, or the
 /// renewal came too late.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_renew(
     lease: *mut libraft_lease,
     how: *const libraft_call_options,
@@ -261,7 +261,7 @@ pub unsafe extern "C" fn libraft_lease_renew(
 /// Ends a lease and deletes its keys, which unlocks a lock. It counts as lost from the start of the
 /// call. The call waits no longer than it was still valid; if the call fails, it expires. Optional
 /// result: libraft_call_get_flag, whether it was still valid.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_release(
     lease: *mut libraft_lease,
     how: *const libraft_call_options,
@@ -287,7 +287,7 @@ pub unsafe extern "C" fn libraft_lease_release(
 
 /// Completes when the lease is lost, for whatever reason: also if it is released or freed, or its
 /// store closed. By default the call has no timeout.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_lost(
     lease: *mut libraft_lease,
     how: *const libraft_call_options,
@@ -308,7 +308,7 @@ pub unsafe extern "C" fn libraft_lease_lost(
 }
 
 /// Frees the handle. A lock begins to unlock. Any other lease is no longer renewed, and expires.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_lease_free(lease: *mut libraft_lease) {
     handle::free(lease, drop);
 }

@@ -14,10 +14,10 @@ use libraft_shared::calls::Runtime;
 
 pub use self::{generated::*, lease::*, txn::*, watch::*};
 use crate::base::limits_of;
-use crate::base::{libraft_call, libraft_call_options, libraft_error, libraft_group_options};
 use crate::base::{
-    libraft_connect_options, libraft_node, libraft_node_options, submit, tune, Answer,
+    Answer, libraft_connect_options, libraft_node, libraft_node_options, submit, tune,
 };
+use crate::base::{libraft_call, libraft_call_options, libraft_error, libraft_group_options};
 use crate::boundary::{self, Out};
 use crate::{callback, handle, sanitizer};
 
@@ -30,7 +30,7 @@ pub struct libraft_store;
 ///
 /// Several processes of one host may open the same directory, with the same options. The first runs
 /// the node, and the others reach it through its socket. When it ends, another takes over.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_open(
     node_options: *const libraft_node_options,
     group_options: *const libraft_group_options,
@@ -65,7 +65,7 @@ pub struct libraft_store_attach_options {
 /// Uses the store that another process of this host runs, and never runs its node. If that process
 /// ends, calls wait for its successor. Blocks until it is connected. Fails with
 /// LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_GROUP_NOT_FOUND or LIBRAFT_ERR_PERMISSION_DENIED.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_attach(
     options: *const libraft_store_attach_options,
     group_id: u64,
@@ -95,7 +95,7 @@ pub unsafe extern "C" fn libraft_store_attach(
 /// Blocks until a member has answered, and fails with LIBRAFT_ERR_UNREACHABLE or
 /// LIBRAFT_ERR_TIMEOUT at the timeout. Also fails with LIBRAFT_ERR_GROUP_NOT_FOUND,
 /// LIBRAFT_ERR_PERMISSION_DENIED, LIBRAFT_ERR_HANDSHAKE_REFUSED or LIBRAFT_ERR_BUSY.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_connect(
     options: *const libraft_connect_options,
     group_id: u64,
@@ -117,7 +117,7 @@ pub unsafe extern "C" fn libraft_store_connect(
 
 /// Starts a store as a group of the program's own node, beside any other groups. Returns at once.
 /// Other processes can attach to it.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_start(
     node: *mut libraft_node,
     options: *const libraft_group_options,
@@ -142,7 +142,7 @@ fn with_default_id(options: GroupOptions) -> GroupOptions {
 
 /// Changes limits on all members, atomically. `limits` names fields of libraft_store_limits, as in
 /// "quota_bytes=4000000000 history_ms=0". Keys, leases and locks that exceed them stay.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_set_limits(
     store: *mut libraft_store,
     limits: *const c_char,
@@ -163,7 +163,7 @@ pub unsafe extern "C" fn libraft_store_set_limits(
 /// Closes a store, if it is still open, and frees its handle. Blocks until no callback of its
 /// calls, or of a node that it has opened, runs or will run. In a callback it only begins to close
 /// the store. See CLOSING.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_free(store: *mut libraft_store) {
     sanitizer::release();
     boundary::value((), || {

@@ -13,8 +13,8 @@ use libraft::internals::fork::at_fork;
 use libraft::internals::lock::{Mutex, MutexGuard};
 
 use libraft::{Code, Error, Result};
-use libraft_shared::calls::Store;
 use libraft_shared::SLOTS_MAX;
+use libraft_shared::calls::Store;
 
 use super::libraft_store;
 use crate::handle;

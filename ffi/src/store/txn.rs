@@ -2,12 +2,12 @@
 
 use std::ffi::c_void;
 
-use libraft::store::{self, KeyRange, Relation, Target};
 use libraft::Result;
+use libraft::store::{self, KeyRange, Relation, Target};
 use libraft_shared::calls::{AnyLease, Compare, Operation};
 
 use super::generated::*;
-use crate::boundary::{self, copy, invalid, unknown, Input};
+use crate::boundary::{self, Input, copy, invalid, unknown};
 
 /// A range of exactly one key.
 pub const LIBRAFT_STORE_RANGE_KEY: i32 = 0;

@@ -5,7 +5,7 @@ use libraft::{Code, Error};
 use super::{libraft_store, libraft_store_event, libraft_store_key_range};
 use super::{libraft_store_watch_options, registry};
 use crate::arena::Arena;
-use crate::base::{call, libraft_call, libraft_call_options, libraft_error, submit, Answer};
+use crate::base::{Answer, call, libraft_call, libraft_call_options, libraft_error, submit};
 use crate::boundary::{self, Out};
 use crate::handle;
 
@@ -14,7 +14,7 @@ pub struct libraft_watch;
 
 /// Watches the changes of a range. With 0 as `after` it begins now, and with 1 at the first change.
 /// The timeout is that of its start. Result: libraft_call_take_watch.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_store_watch(
     store: *mut libraft_store,
     range: *const libraft_store_key_range,
@@ -34,7 +34,7 @@ pub unsafe extern "C" fn libraft_store_watch(
 }
 
 /// Waits for a call, and takes its watch, which the caller then owns. That works once.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_call_take_watch(
     call: *mut libraft_call,
     watch: *mut *mut libraft_watch,
@@ -54,7 +54,7 @@ pub unsafe extern "C" fn libraft_call_take_watch(
 /// After a retriable error, such as LIBRAFT_ERR_NO_LEADER, the watch continues without a gap. After
 /// any other it has ended, and fails with LIBRAFT_ERR_CLOSED from then on. LIBRAFT_ERR_COMPACTED
 /// means that it fell too far behind: read the range, and watch after the revision of that read.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_watch_take(
     watch: *mut libraft_watch,
     event: *mut *const libraft_store_event,
@@ -76,7 +76,7 @@ pub unsafe extern "C" fn libraft_watch_take(
 }
 
 /// Closes a watch, and frees its handle.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_watch_free(watch: *mut libraft_watch) {
     handle::free(watch, |watch| watch.close());
 }

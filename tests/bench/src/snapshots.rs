@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{mpsc, Arc, OnceLock};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -22,7 +22,7 @@ use libraft::{
     Storage,
 };
 use libraft_rig::bench::{
-    disk_mib_per_second, median, memory_bytes, refuse_memory, Folder, Histogram,
+    Folder, Histogram, disk_mib_per_second, median, memory_bytes, refuse_memory,
 };
 
 use crate::Outcome;
@@ -234,7 +234,9 @@ fn join(
         let seconds = time.as_secs_f64();
         let speed = state_bytes as f64 / MIB as f64 / seconds;
         let share = speed * 100.0 / floor;
-        println!("  {what}: {seconds:.1} s, {speed:.0} MiB/s, {share:.0}% of the slower of loopback and disk");
+        println!(
+            "  {what}: {seconds:.1} s, {speed:.0} MiB/s, {share:.0}% of the slower of loopback and disk"
+        );
     }
     let elections = leader.group.status()?.term - term;
     println!("  small proposals meanwhile: {latencies}; {elections} elections");
@@ -407,7 +409,7 @@ impl Pages {
 
     fn fill(&mut self, page: u64, mut seed: u64) {
         let start = page as usize * PAGE_BYTES % self.state.len();
-        for word in self.state[start..start + PAGE_BYTES].chunks_exact_mut(8) {
+        for word in self.state[start..start + PAGE_BYTES].as_chunks_mut::<8>().0 {
             // SplitMix64.
             seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
             let mut mixed = (seed ^ seed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use libraft_rig::bench::Members;
-use libraft_rig::{poll, TIMEOUT};
+use libraft_rig::{TIMEOUT, poll};
 
+use crate::Outcome;
 use crate::driver::Driver;
 use crate::process::command;
-use crate::Outcome;
 
 const MEMBERS: usize = 3;
 const BYTES: usize = 128;
@@ -27,7 +27,9 @@ pub struct Bench {
 
 impl Bench {
     pub fn run(&self) -> Outcome<()> {
-        println!("{BYTES} bytes, {IN_FLIGHT} in flight, durable, three members on this machine; apply reads every byte");
+        println!(
+            "{BYTES} bytes, {IN_FLIGHT} in flight, durable, three members on this machine; apply reads every byte"
+        );
         println!(
             "\n{:14} {:26} {:>12} {:>9} {:>10} {:>10} {:>14}",
             "language", "futures", "proposals/s", "of Rust", "p50 us", "p99 us", "CPU s/million"

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use libraft_rig::Port;
 
+use crate::Outcome;
 use crate::driver::Driver;
 use crate::expectation::describe;
 use crate::pool::Pool;
 use crate::process::{Answer, Process};
 use crate::relay::Relay;
 use crate::scenario::Settings;
-use crate::Outcome;
 
 /// How long an answer, or the start of a driver, may take. Thirty drivers may start at once, and on
 /// a busy machine a JVM among them has needed more than a minute.
@@ -189,11 +189,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn key(&self, node: u64) -> u64 {
-        if self.settings.together {
-            0
-        } else {
-            node
-        }
+        if self.settings.together { 0 } else { node }
     }
 
     fn place(&mut self, node: u64) -> Outcome<&mut Place> {
@@ -227,7 +223,7 @@ fn check_destroyed(process: &mut Process) -> Outcome<()> {
                     .explain(&format!(
                         "{started} machines were started, and {count:?} destroyed: {answer:?}"
                     ))
-                    .into())
+                    .into());
             }
         }
     }

@@ -11,13 +11,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use libraft_conformance::words::unhex;
-use libraft_rig::{log_tail, Process};
+use libraft_rig::{Process, log_tail};
 
+use crate::Outcome;
 use crate::driver::Driver;
 use crate::process::command;
 use crate::reopen::reopen;
 use crate::table::Table;
-use crate::Outcome;
 
 /// How long a case may take until it prints `ending`.
 const START_LIMIT: Duration = Duration::from_secs(120);
@@ -64,10 +64,12 @@ impl ExitMatrix {
         let results = Mutex::new(Vec::new());
         std::thread::scope(|scope| {
             for _ in 0..self.jobs {
-                scope.spawn(|| loop {
-                    let Some(run) = lock(&queue).pop_front() else { return };
-                    let result = self.run_once(&run).map_err(|error| error.to_string());
-                    lock(&results).push((run, result));
+                scope.spawn(|| {
+                    loop {
+                        let Some(run) = lock(&queue).pop_front() else { return };
+                        let result = self.run_once(&run).map_err(|error| error.to_string());
+                        lock(&results).push((run, result));
+                    }
                 });
             }
         });
@@ -168,7 +170,7 @@ impl ExitMatrix {
                     return Err(match ending {
                         Some(_) => format!("it did not end within {:?}", self.limit).into(),
                         None => "it did not come to its end".into(),
-                    })
+                    });
                 }
             }
             if run.code == KILLED && printed.acknowledged.len() == BEFORE_KILL {

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::Outcome;
 use crate::driver::Driver;
 use crate::process::Process;
-use crate::Outcome;
 
 /// Each thread has its own pool, because the processes die with the thread that started them.
 pub struct Pool {

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use libraft_conformance::words::{unhex, Words};
+use libraft_conformance::words::{Words, unhex};
 use libraft_rig::log_tail;
 
+use crate::Outcome;
 use crate::cluster::TIMEOUT;
 use crate::driver::Driver;
-use crate::Outcome;
 
 pub struct Process {
     pub driver: Driver,
@@ -161,7 +161,7 @@ impl Process {
             match self.child.read_line(left) {
                 Ok(line) if !left.is_zero() => self.lines.add(line),
                 Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                    return Err("the driver has ended")
+                    return Err("the driver has ended");
                 }
                 _ => return Err("nothing came in time"),
             }

@@ -4,11 +4,11 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use crate::cluster::{Cluster, TIMEOUT};
-use crate::expectation::{describe, Expectation, Variables};
+use crate::expectation::{Expectation, Variables, describe};
 use crate::process::Answer;
-use crate::scenario::{named, Action, Call, Persistence, Scenario, Step};
+use crate::scenario::{Action, Call, Persistence, Scenario, Step, named};
 use crate::value::encode;
-use crate::{tamper, Outcome};
+use crate::{Outcome, tamper};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const SEGMENT_BYTES: u64 = 2 << 20;

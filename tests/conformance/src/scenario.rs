@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use crate::expectation::Expectation;
 use crate::Outcome;
+use crate::expectation::Expectation;
 
 #[derive(Clone, Debug, Default)]
 pub struct Scenario {

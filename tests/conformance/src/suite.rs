@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use crate::Outcome;
 use crate::cluster::Cluster;
 use crate::driver::Driver;
 use crate::pool::Pool;
 use crate::runner;
 use crate::scenario::Scenario;
-use crate::table::{Table, OK};
-use crate::Outcome;
+use crate::table::{OK, Table};
 
 /// The column of clusters whose nodes are of different languages.
 const MIXED: &str = "mixed";

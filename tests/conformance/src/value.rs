@@ -75,11 +75,7 @@ fn convert(
             _ => &[0, 1],
         };
         let part = |(position, part): (usize, &&str)| {
-            if positions.contains(&position) {
-                bytes(part)
-            } else {
-                Ok(part.to_string())
-            }
+            if positions.contains(&position) { bytes(part) } else { Ok(part.to_string()) }
         };
         parts.iter().enumerate().map(part).collect::<Result<Vec<_>, _>>().map(|all| all.join(":"))
     };

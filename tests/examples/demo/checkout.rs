@@ -8,8 +8,8 @@ use std::path::Path;
 
 use sha2::{Digest, Sha256};
 
-use crate::client::Dump;
 use crate::Failure;
+use crate::client::Dump;
 
 /// These folders are not part of a checkout: git's own data, and files that tools leave behind.
 const SKIPPED: &[&str] = &[".git", "target", "node_modules", "__pycache__", ".venv"];

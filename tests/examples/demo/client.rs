@@ -5,7 +5,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use super::checkout::{hash, Hash};
+use super::checkout::{Hash, hash};
 
 /// Longer than any call of the library may take with its default timeouts.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(45);
@@ -133,11 +133,7 @@ impl Client {
     /// A request that is answered by a line beginning with `ok`.
     pub fn order(&mut self, line: &str) -> RequestResult<()> {
         let reply = self.request(format!("{line}\n").as_bytes())?;
-        if reply.starts_with("ok") {
-            Ok(())
-        } else {
-            Err(malformed(&reply))
-        }
+        if reply.starts_with("ok") { Ok(()) } else { Err(malformed(&reply)) }
     }
 
     fn request(&mut self, request: &[u8]) -> RequestResult<String> {

@@ -51,10 +51,10 @@ impl Confinement {
         let text = |path: &Path| CString::new(path.as_os_str().as_bytes()).unwrap_or_default();
         let mut candidates = Vec::new();
         let system: Vec<PathBuf> = SYSTEM.iter().map(PathBuf::from).collect();
-        if !system.iter().any(|folder| tree.starts_with(folder)) {
-            if let Ok(ruleset) = landlock_ruleset(&system, own) {
-                candidates.push(Confinement::Landlock { ruleset, probe: text(probe) });
-            }
+        if !system.iter().any(|folder| tree.starts_with(folder))
+            && let Ok(ruleset) = landlock_ruleset(&system, own)
+        {
+            candidates.push(Confinement::Landlock { ruleset, probe: text(probe) });
         }
         candidates.push(Confinement::MountNamespace { tree: text(tree), probe: text(probe) });
         candidates
@@ -147,11 +147,7 @@ fn cover(tree: &CString) -> io::Result<()> {
 }
 
 fn checked(result: i64) -> io::Result<i64> {
-    if result < 0 {
-        Err(io::Error::last_os_error())
-    } else {
-        Ok(result)
-    }
+    if result < 0 { Err(io::Error::last_os_error()) } else { Ok(result) }
 }
 
 #[cfg(test)]

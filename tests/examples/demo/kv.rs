@@ -8,7 +8,7 @@ use std::time::Duration;
 use libraft_rig::{self as rig, Process, TIMEOUT};
 
 use crate::client::{Client, Status};
-use crate::{new_cluster_key, Failure};
+use crate::{Failure, new_cluster_key};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use crate::Failure;
 use crate::checkout::SourceFile;
 use crate::client::{Client, RequestError};
-use crate::Failure;
 
 /// How long it may take to store one file, including the time without a leader.
 const PUT_TIMEOUT: Duration = Duration::from_secs(60);

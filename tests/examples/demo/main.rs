@@ -22,7 +22,7 @@ use checkout::{Hash, SourceFile};
 use client::{Client, RequestError};
 use folder::WorkFolder;
 use libraft_demo::kv::KvCluster;
-use libraft_demo::{checkout, client, Failure};
+use libraft_demo::{Failure, checkout, client};
 use load::{Load, Put};
 use programs::Programs;
 
@@ -34,8 +34,7 @@ const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 /// A fresh group's log begins at index 2; anything above was compacted.
 const FIRST_INDEX_OF_A_FRESH_LOG: u64 = 2;
 
-const USAGE: &str =
-    "usage: demo --kv PROGRAM --source CHECKOUT --work FOLDER, or four or more --kv; `make demo` runs it";
+const USAGE: &str = "usage: demo --kv PROGRAM --source CHECKOUT --work FOLDER, or four or more --kv; `make demo` runs it";
 
 /// The figures of the table at the end.
 #[derive(Default)]
@@ -105,7 +104,7 @@ fn arguments() -> Result<(Vec<String>, PathBuf, PathBuf), Failure> {
                 return Err(Failure(format!(
                     "unknown argument {}\n{USAGE}",
                     name.to_string_lossy()
-                )))
+                )));
             }
         }
     }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use crate::confine::Confinement;
 use crate::Failure;
+use crate::confine::Confinement;
 
 const CLUSTER: &str = "demo";
 /// Small enough that snapshots are taken and the log is compacted within a few hundred files.

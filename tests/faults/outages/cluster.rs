@@ -4,9 +4,9 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use libraft_demo::Failure;
 use libraft_demo::client::{Client, RequestError, Status};
 use libraft_demo::kv::KvCluster;
-use libraft_demo::Failure;
 use libraft_processes::disks::{DiskFault, Disks};
 
 use crate::network::{self, Place};

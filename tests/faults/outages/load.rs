@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use libraft_demo::client::{Client, RequestError};
 use libraft_demo::Failure;
+use libraft_demo::client::{Client, RequestError};
 
-use crate::linearizability::{check, Action, Moment, Operation};
+use crate::linearizability::{Action, Moment, Operation, check};
 
 const REGISTERS: u64 = 4;
 const CLIENTS_PER_NODE: usize = 2;

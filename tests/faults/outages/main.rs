@@ -243,11 +243,7 @@ fn print(fault: Fault, name: &str, nodes: usize, costs: &[Cost]) {
         let of = costs.iter().map(|cost| of(cost).as_millis());
         let least = of.clone().min().unwrap_or(0);
         let most = of.max().unwrap_or(0);
-        if least == most {
-            most.to_string()
-        } else {
-            format!("{least} to {most}")
-        }
+        if least == most { most.to_string() } else { format!("{least} to {most}") }
     };
     let is_over = |limit| costs.iter().any(|cost| cost.without_writes > limit);
     // This is shown but does not fail the test, because a busy machine takes longer.

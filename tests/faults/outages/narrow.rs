@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use libraft_demo::client::Client;
 use libraft_demo::Failure;
+use libraft_demo::client::Client;
 
 use crate::cluster::Cluster;
 use crate::network;

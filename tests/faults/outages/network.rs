@@ -5,9 +5,9 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 
-use libraft_demo::kv::Addresses;
 use libraft_demo::Failure;
-use libraft_rig::{dies_with_parent, Process, TIMEOUT};
+use libraft_demo::kv::Addresses;
+use libraft_rig::{Process, TIMEOUT, dies_with_parent};
 
 const SWITCH: &str = "switch";
 /// Set in the process that runs inside the namespace of the switch.

@@ -17,10 +17,10 @@ use libraft::internals::security::Security;
 use libraft::internals::wire::PROTOCOL_MAX;
 use libraft::machine::{AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter};
 use libraft::store::{Command, Compare, KeyRange, LimitChanges, Limits, Operation, Query, Txn};
-use libraft::{generate_client_key, generate_cluster_key, Catalog, Change, ClientRole, Code};
 use libraft::{Bytes, GroupOptions, Machine, Node, NodeOptions, StateMachine, Store};
+use libraft::{Catalog, Change, ClientRole, Code, generate_client_key, generate_cluster_key};
 
-use super::raw_client::{call, encoded, frame_of, frames, ping, store, RawClient, PART_BYTES};
+use super::raw_client::{PART_BYTES, RawClient, call, encoded, frame_of, frames, ping, store};
 
 const KEY_PREFIX: &str = "libraft-client-1-";
 const YEAR: Duration = Duration::from_secs(365 * 86_400);

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use libfuzzer_sys::fuzz_target;
-use targets::{Target, TARGETS};
+use targets::{TARGETS, Target};
 
 mod targets;
 

@@ -13,7 +13,7 @@ use libraft::internals::control::{ControlAnswer, ControlRequest};
 use libraft::internals::security::{Security, TlsStream};
 use libraft::internals::stream::Stream;
 use libraft::internals::wire::frame::{self, FrameKind};
-use libraft::internals::wire::handshake::{decode_answer, HANDSHAKE_BYTES_MAX};
+use libraft::internals::wire::handshake::{HANDSHAKE_BYTES_MAX, decode_answer};
 use libraft::internals::wire::{FrameReader, PROTOCOL_MAX};
 use libraft::store::{KeyRange, Query};
 
@@ -113,7 +113,7 @@ pub fn frame_of(id: u64, part: &[u8], is_last: bool) -> Vec<u8> {
 
 macro_rules! encoded {
     ($value:expr) => {
-        postcard::to_allocvec(&$value).expect("it can be encoded")
+        postcard::to_vec(&$value).expect("it can be encoded")
     };
 }
 #[allow(unused_imports)]

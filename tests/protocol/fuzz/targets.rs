@@ -9,14 +9,14 @@ use libraft::internals::chain::ByteChain;
 use libraft::internals::ids::{RaftId, Uuid};
 use libraft::internals::message::{Envelope, PeerIdentity, PeerMessage};
 use libraft::internals::security::{Security, TlsSession};
-use libraft::internals::snapshot::{compression, exchange, Manifest};
+use libraft::internals::snapshot::{Manifest, compression, exchange};
 use libraft::internals::wire::frame::{self, HEADER_BYTES};
-use libraft::internals::wire::handshake::{decode_answer, HANDSHAKE_BYTES_MAX};
+use libraft::internals::wire::handshake::{HANDSHAKE_BYTES_MAX, decode_answer};
 use libraft::internals::wire::{
-    message, ConnectionIntent, FrameKind, FrameReader, Hello, PartReader, PeerInfo, Welcome,
-    PROTOCOL_MAX,
+    ConnectionIntent, FrameKind, FrameReader, Hello, PROTOCOL_MAX, PartReader, PeerInfo, Welcome,
+    message,
 };
-use libraft::{generate_cluster_key, Code, Credentials};
+use libraft::{Code, Credentials, generate_cluster_key};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 #[path = "clients.rs"]

@@ -10,9 +10,9 @@ mod process;
 
 use std::time::{Duration, Instant};
 
-pub use cluster::{log_tail, Cluster};
+pub use cluster::{Cluster, log_tail};
 pub use port::Port;
-pub use process::{die_with_parent, dies_with_parent, Process};
+pub use process::{Process, die_with_parent, dies_with_parent};
 
 /// How long an expected event may take. This is generous, because the host may be busy.
 pub const TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use libraft_generate::model::{Enum, ErrorKind, Field, Interface, Part, Struct, Type};
-use libraft_generate::text::{constant_case, exception_text, snake_case, wrap, Spelling, Text};
+use libraft_generate::text::{Spelling, Text, constant_case, exception_text, snake_case, wrap};
 use libraft_generate::{Result, Written};
 
 /// The enums that `Error` needs, which records contain in turn.

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use libraft_generate::model::{Call, Field, Interface, Type};
 use libraft_generate::Written;
+use libraft_generate::model::{Call, Field, Interface, Type};
 
 fn main() -> ExitCode {
     libraft_generate::run(|interface, _| {

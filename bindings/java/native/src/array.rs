@@ -1,8 +1,8 @@
 //! Copies bytes to and from the heap of Java.
 
+use jni::Env;
 use jni::errors::JniError;
 use jni::objects::JByteArray;
-use jni::Env;
 
 /// Leaves the JVM's `OutOfMemoryError` pending. The `jni` crate would load classes to identify it,
 /// which fails in the same way, and recurses until the stack overflows.

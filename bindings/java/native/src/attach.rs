@@ -4,12 +4,12 @@
 //! they end. The `jni` crate attaches threads that do keep it alive, so this module makes the call
 //! itself.
 
-use std::ffi::{c_void, CString};
+use std::ffi::{CString, c_void};
 use std::ptr;
 use std::sync::OnceLock;
 
 use jni::errors::{Error, JniError, Result};
-use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_OK, JNI_VERSION_1_8};
+use jni::sys::{JNI_OK, JNI_VERSION_1_8, JavaVM as RawVm, JavaVMAttachArgs, jint};
 use jni::{Env, JavaVM};
 use libraft::internals::os::process::keep_loaded;
 
@@ -22,7 +22,7 @@ const LOCAL_REFERENCES: usize = 16;
 ///
 /// # Safety
 /// `vm` is the running JVM.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "system" fn JNI_OnLoad(vm: *mut RawVm, _reserved: *mut c_void) -> jint {
     // The JVM unloads a library with its class loader, but sled's threads keep running.
     keep_loaded();

@@ -2,7 +2,7 @@
 //! JVM does, for example when it has no memory for an array.
 
 use std::cell::RefCell;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use jni::errors::ThrowRuntimeExAndDefault;
@@ -14,7 +14,7 @@ use libraft::{Code, Error, Result};
 use crate::array::{new_array, read_array, read_region};
 use crate::callback::Callback;
 use crate::completions::Completions;
-use crate::encoding::{decode, Writer};
+use crate::encoding::{Writer, decode};
 use crate::{attach, calls, handles};
 
 /// A larger buffer is not kept for the next proposal of a thread.
@@ -25,7 +25,7 @@ thread_local! {
     static PAYLOAD: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "system" fn Java_io_libraft_Native_invoke<'local>(
     env: EnvUnowned<'local>,
     _class: JClass<'local>,
@@ -38,7 +38,7 @@ pub extern "system" fn Java_io_libraft_Native_invoke<'local>(
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "system" fn Java_io_libraft_Native_propose<'local>(
     env: EnvUnowned<'local>,
     _class: JClass<'local>,
@@ -72,7 +72,7 @@ pub extern "system" fn Java_io_libraft_Native_propose<'local>(
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "system" fn Java_io_libraft_Native_take<'local>(
     env: EnvUnowned<'local>,
     _class: JClass<'local>,
@@ -85,7 +85,7 @@ pub extern "system" fn Java_io_libraft_Native_take<'local>(
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "system" fn Java_io_libraft_Native_register<'local>(
     env: EnvUnowned<'local>,
     _class: JClass<'local>,
@@ -97,7 +97,7 @@ pub extern "system" fn Java_io_libraft_Native_register<'local>(
     })
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "system" fn Java_io_libraft_Native_isLibraryThread<'local>(
     _env: EnvUnowned<'local>,
     _class: JClass<'local>,

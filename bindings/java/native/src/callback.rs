@@ -7,13 +7,13 @@ use jni::objects::{JByteArray, JObject};
 use jni::refs::{Global, Weak};
 use jni::signature::ReturnType;
 use jni::sys::jvalue;
-use jni::{jni_sig, jni_str, Env};
+use jni::{Env, jni_sig, jni_str};
 use libraft::{Code, Error, Result};
 use libraft_shared::{Class, Value};
 
 use crate::array::{new_array, read_array};
 use crate::attach;
-use crate::encoding::{decode, Writer};
+use crate::encoding::{Writer, decode};
 
 #[derive(Clone)]
 pub struct Callback {

@@ -8,7 +8,7 @@ use libraft_shared::calls::{Node, Runtime, Storage};
 use libraft_shared::{Class, Language, LogQueue, Value};
 
 use crate::completions::{Call, Completions};
-use crate::encoding::{decode, mismatch, Values};
+use crate::encoding::{Values, decode, mismatch};
 use crate::factory::JavaFactory;
 use crate::machine::{self, JavaMachine};
 use crate::storage::JavaStorage;

@@ -7,7 +7,7 @@ use libraft::{Bytes, Canceller, Completion, Error, Pending, Result};
 use libraft_shared::calls::Group;
 use libraft_shared::{Class, Language, Output, Queue};
 
-use crate::encoding::{read, Values, Writer};
+use crate::encoding::{Values, Writer, read};
 
 /// Once an array for Java has this size, it gets no further result.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -89,7 +89,11 @@ impl Completions {
         count: usize,
     ) -> Result<()> {
         let (ends, data) = packed.split_at(4 * count);
-        let ends = ends.chunks_exact(4).map(|it| u32::from_le_bytes([it[0], it[1], it[2], it[3]]));
+        let ends = ends
+            .as_chunks::<4>()
+            .0
+            .iter()
+            .map(|it| u32::from_le_bytes([it[0], it[1], it[2], it[3]]));
         let offsets: Vec<usize> = std::iter::once(0).chain(ends).map(|it| it as usize).collect();
         let report = reporter(group);
         within(group.core().propose_packed(data, &offsets), timeout).on_complete_quick(move |all| {

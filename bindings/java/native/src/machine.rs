@@ -13,7 +13,7 @@ use libraft::{Bytes, GroupOptions, Machine, Result};
 use libraft_shared::{Requests, Value};
 
 use crate::callback::Callback;
-use crate::encoding::{read, Values, Writer};
+use crate::encoding::{Values, Writer, read};
 use crate::handles;
 use crate::snapshot::Stream;
 

@@ -8,7 +8,7 @@ use libraft::machine::{SnapshotReader, SnapshotWriter};
 use libraft::{Bytes, Code, Error, Result};
 use libraft_shared::Value;
 
-use crate::encoding::{mismatch, Values};
+use crate::encoding::{Values, mismatch};
 use crate::machine;
 
 pub enum Stream {

@@ -1,6 +1,6 @@
 //! Calls a storage of the program through `StorageBridge.java`.
 
-use libraft::{Bytes, Code, Error, Result, Storage, OBJECT_BYTES_MAX};
+use libraft::{Bytes, Code, Error, OBJECT_BYTES_MAX, Result, Storage};
 use libraft_shared::Value;
 
 use crate::callback::Callback;

@@ -47,10 +47,8 @@ pub fn find_backup(
             0 => archive.newest(group_id, Some(before_seconds).filter(|it| *it > 0))?,
             _ => Some(archive.describe(&format!("{group_id}@{index}"))?),
         };
-        if verify {
-            if let Some(backup) = &found {
-                archive.verify_backup(&backup.name)?;
-            }
+        if verify && let Some(backup) = &found {
+            archive.verify_backup(&backup.name)?;
         }
         Ok(found)
     };

@@ -7,7 +7,7 @@ use libraft::{Bytes, Member, NodeId, Pending, QueryAnswer, Result, Uuid};
 
 use super::{QueryOptions, QueryWatch, Storage, WAIT_TIMEOUT};
 use crate::open::Open;
-use crate::reader::{Reader, NO_EVENT};
+use crate::reader::{NO_EVENT, Reader};
 
 /// A group that was started on this node.
 ///

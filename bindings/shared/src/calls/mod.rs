@@ -26,8 +26,8 @@ pub use self::{query::*, runtime::*, store::*, testing::*, txn::*};
 
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::{Argument, Refusal, Value};
 
@@ -36,7 +36,7 @@ pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A `Change`, a `Compare` or an `Operation`, after the name of its class.
 pub(crate) fn encode(class: &str, value: &impl Serialize) -> Value {
-    let bytes = postcard::to_allocvec(&(class, value)).expect("a Vec accepts any length");
+    let bytes = postcard::to_vec(&(class, value)).expect("a Vec accepts any length");
     Value::Encoded(bytes.into())
 }
 

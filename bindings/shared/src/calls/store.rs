@@ -1,7 +1,7 @@
 //! The calls of a store, and of its watches.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use libraft::store::{self, Changes, Event, Item, KeyRange, LeaseId, LeaseInfo, LimitChanges};
@@ -11,7 +11,7 @@ use libraft::{Bytes, Code, Error, Health, Pending, Result};
 use super::txn::query;
 use super::{AnyLease, Group, Lease, Lock, Operation, RangeOptions, Txn, TxnResult, WAIT_TIMEOUT};
 use crate::open::Open;
-use crate::reader::{Reader, NO_EVENT};
+use crate::reader::{NO_EVENT, Reader};
 
 /// A replicated key-value store with revisions, transactions, watches, leases and locks. Keys and
 /// values are bytes, and text is stored as UTF-8. See `docs/guides/store.md`.

@@ -178,14 +178,16 @@ impl Cluster {
         Pending::with_limits(move |limits| {
             let timeout = limits.timeout().unwrap_or(TIMEOUT);
             let deadline = Instant::now() + timeout.min(Duration::from_secs(u32::MAX.into()));
-            on_thread(what, move || loop {
-                match find(&nodes, deadline) {
-                    Ok(Some(found)) => return Ok(found),
-                    Err(error) if !error.retriable() => return Err(error),
-                    _ if Instant::now() >= deadline => {
-                        return Err(timed_out(what, timeout, &nodes))
+            on_thread(what, move || {
+                loop {
+                    match find(&nodes, deadline) {
+                        Ok(Some(found)) => return Ok(found),
+                        Err(error) if !error.retriable() => return Err(error),
+                        _ if Instant::now() >= deadline => {
+                            return Err(timed_out(what, timeout, &nodes));
+                        }
+                        _ => std::thread::sleep(POLL_INTERVAL),
                     }
-                    _ => std::thread::sleep(POLL_INTERVAL),
                 }
             })
         })

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use libraft::store::{self, KeyRange, Page, Query, Relation, Revision, Target};
 use libraft::Bytes;
+use libraft::store::{self, KeyRange, Page, Query, Relation, Revision, Target};
 
 use super::AnyLease;
 use crate::argument::invalid;

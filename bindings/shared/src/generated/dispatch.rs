@@ -3,7 +3,7 @@
 use libraft::Canceller;
 
 use crate::calls::*;
-use crate::language::{unknown_call, Arguments, Submission};
+use crate::language::{Arguments, Submission, unknown_call};
 use crate::{Argument, Class, FromArgument, Refusal, Value};
 
 pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {

@@ -3,37 +3,37 @@
 //! and that this node leads, for a [`NodeCommand`], for what this node holds under an id, and for
 //! what `groups.rs` allows it.
 
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_channel::oneshot;
 
-use super::forwarding::{forward, forward_to_node, leads, VIEW_TIMEOUT};
+use super::forwarding::{VIEW_TIMEOUT, forward, forward_to_node, leads};
 use super::groups::{self, log_change, shown};
 use super::messages::{
     ArchiveCall, ControlAnswer, ControlRequest, GroupCommand, GroupDetails, HeldId, HostedReplica,
     HostedReplicas, NodeCommand, NodeSummary,
 };
-use crate::address::{open_storage, S3_SCHEME};
+use crate::address::{S3_SCHEME, open_storage};
 use crate::api::canceller::Canceller;
 use crate::api::drain::drain;
 use crate::api::group::Group;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;
-use crate::backup::{is_acknowledgement, Backup, ROOT};
-use crate::deliberate::{is_on, Bug};
-use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
+use crate::backup::{Backup, ROOT, is_acknowledgement};
+use crate::deliberate::{Bug, is_on};
+use crate::diagnostics::overview::{LISTED_GROUPS_MAX, Overview};
 use crate::disk::FileSystem;
 use crate::os::local::LocalClient;
 use crate::runtime::{Callback, Cancel, GroupHandle, LoopCommand, NodeHandle, RequestOrigin};
 use crate::snapshot::DirectoryStorage;
-use crate::types::charter::{generation_of, Lineage};
+use crate::types::charter::{Lineage, generation_of};
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::{Completion, PeerIdentity};
-use crate::types::storage::{is_name, Storage};
+use crate::types::storage::{Storage, is_name};
 
 /// How many problems a summary has.
 const PROBLEMS_MAX: usize = 64;

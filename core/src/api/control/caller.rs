@@ -1,18 +1,18 @@
 //! The asking end of a control connection.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::{poll_fn, Future};
-use std::pin::{pin, Pin};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::future::{Future, poll_fn};
+use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{ready, Context, Poll};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_channel::oneshot;
 
 use super::link::{ControlLink, LinkOutbox, Order, OutboxPosition, Priority};
-use super::messages::{decode, encode, gone_away, ControlAnswer, ControlRequest, GO_AWAY};
+use super::messages::{ControlAnswer, ControlRequest, GO_AWAY, decode, encode, gone_away};
 use crate::api::scheduler::Scheduler;
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;

@@ -9,16 +9,16 @@ use std::time::{Duration, Instant};
 use futures_channel::oneshot;
 
 use super::answers::{begin, own_process};
-use super::caller::{first, ControlCaller};
-use super::endpoints::{ClientDialer, Endpoints, Network, ANSWER_TIMEOUT};
+use super::caller::{ControlCaller, first};
+use super::endpoints::{ANSWER_TIMEOUT, ClientDialer, Endpoints, Network};
 use super::forwarding;
 use super::history::GroupHistory;
 use super::link::Priority;
 use super::messages::{
-    other_version, ControlAnswer, ControlRequest, GroupLocation, HistoryLocation,
+    ControlAnswer, ControlRequest, GroupLocation, HistoryLocation, other_version,
 };
 use super::session;
-use super::shared_work::{closed, SharedAttempts};
+use super::shared_work::{SharedAttempts, closed};
 use crate::api::scheduler::{self, Scheduler};
 use crate::os::lock::Mutex;
 use crate::runtime::{Callback, Cancel, NodeHandle, Poller};

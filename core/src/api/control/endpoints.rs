@@ -15,8 +15,8 @@ use crate::os::stream::{self, Stream};
 use crate::security::{ClientKey, Security, SessionError, TlsStream};
 use crate::transport::resolve_on_thread;
 use crate::types::error::{Code, Error, Result};
-use crate::wire::handshake::{decode_answer, PeerInfo, HANDSHAKE_BYTES_MAX};
-use crate::wire::{frame, FrameKind, FrameReader, Refuse, Welcome, WireError, PROTOCOL_MAX};
+use crate::wire::handshake::{HANDSHAKE_BYTES_MAX, PeerInfo, decode_answer};
+use crate::wire::{FrameKind, FrameReader, PROTOCOL_MAX, Refuse, Welcome, WireError, frame};
 
 /// A node hangs if it leaves a question, or a step of connecting, unanswered for this long.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);

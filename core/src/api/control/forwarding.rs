@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::caller::{expire, first, ControlCaller};
+use super::caller::{ControlCaller, expire, first};
 use super::link::Priority;
 use super::messages::{ControlAnswer, ControlRequest, GroupCommand};
 use crate::api::group::Group;
@@ -120,7 +120,7 @@ impl Forwarder<'_> {
                     // Without a leader, the call itself says why there is none.
                     None if is_late => return Ok(None),
                     Some(next) if (&next, status.term) != (&leader, term) => {
-                        break (next, status.term)
+                        break (next, status.term);
                     }
                     _ => {}
                 }

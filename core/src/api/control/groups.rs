@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::history::GroupHistory;
-use super::messages::{encode, GroupCall, GroupLocation, HistoryLocation, ProposalAnswer};
+use super::messages::{GroupCall, GroupLocation, HistoryLocation, ProposalAnswer, encode};
 use crate::api::group::Group;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;

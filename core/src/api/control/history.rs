@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::runtime::ClientFitness;
 use crate::types::charter::Generation;
 use crate::types::ids::{Index, NodeId, Uuid};

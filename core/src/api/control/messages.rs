@@ -348,15 +348,12 @@ pub struct NodeSummary {
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Bytes {
-    postcard::to_allocvec(message).expect("all lengths are known, and a Vec takes any").into()
+    postcard::to_vec(message).expect("all lengths are known, and a Vec takes any").into()
 }
 
 /// `outcome` is that of the call, if the bytes are not exactly one message.
 pub(in crate::api) fn decode<T: DeserializeOwned>(bytes: &[u8], outcome: Outcome) -> Result<T> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((message, [])) => Ok(message),
-        _ => Err(Error { outcome, ..other_version() }),
-    }
+    postcard::from_bytes_exact(bytes).map_err(|_| Error { outcome, ..other_version() })
 }
 
 /// The error of a request that a node does not start, because of [`GO_AWAY`].

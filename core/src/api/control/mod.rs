@@ -48,15 +48,15 @@ pub(super) use caller::{expire, first};
 pub use endpoints::Endpoints;
 pub use endpoints::Network;
 pub(super) use endpoints::Tcp;
-pub(super) use messages::decode;
 pub(crate) use messages::HeldId;
+pub(super) use messages::decode;
 pub use messages::{
     ArchiveCall, ControlAnswer, ControlRequest, GroupCall, GroupCommand, GroupDetails,
     HostedReplica, HostedReplicas, NodeCommand, NodeSummary,
 };
 pub(super) use messages::{ProposalAnswer, ProposalRequest};
-pub(super) use router::{shortly_before, MakeCall, RoutedCall};
 pub use router::{CallKind, Router};
+pub(super) use router::{MakeCall, RoutedCall, shortly_before};
 pub(super) use server::serve;
 pub use session::{ControlClient, ControlSession};
 pub(crate) use surveyor::Surveyor;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::future::{pending, Future};
+use std::future::{Future, pending};
 use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
-use std::pin::{pin, Pin};
+use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -14,16 +14,16 @@ use bytes::Bytes;
 
 use super::caller::{expire, first, with_unknown_outcome};
 use super::connections::Connections;
-use super::endpoints::{Endpoints, Network, Tcp, ANSWER_TIMEOUT};
+use super::endpoints::{ANSWER_TIMEOUT, Endpoints, Network, Tcp};
 use super::history::{GroupHistory, SeenHistories};
 use super::link::Priority;
 use super::messages::{
-    other_version, ControlAnswer, ControlRequest, GroupCall, GroupCommand, GroupDetails,
+    ControlAnswer, ControlRequest, GroupCall, GroupCommand, GroupDetails, other_version,
 };
 use super::race::{LastErrors, Race};
-use super::search::{search, FoundMember};
+use super::search::{FoundMember, search};
 use super::shared_work::SharedRuns;
-use crate::api::scheduler::{self, Scheduler, FOREVER};
+use crate::api::scheduler::{self, FOREVER, Scheduler};
 use crate::os::lock::Mutex;
 use crate::runtime::{ClientFitness, NodeHandle, Poller};
 use crate::types::error::{Code, Error, Outcome, Result};
@@ -270,10 +270,9 @@ impl Router {
             |ready: &ReadyRoute| routed_call.history.get().is_none_or(|own| *own == ready.history);
         if let Some(ReadyRoute { history, member, .. }) =
             self.0.ready(routed_call.group_id).filter(is_own)
+            && let Some(answer) = self.ask(&member, history, routed_call, call).await
         {
-            if let Some(answer) = self.ask(&member, history, routed_call, call).await {
-                return answer;
-            }
+            return answer;
         }
         let (history, member) = Box::pin(self.find(routed_call)).await?;
         let answer = self.ask(&member, history, routed_call, call).await.unwrap_or_else(|| {

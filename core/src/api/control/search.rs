@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::connections::{Connections, NodeConnection};
-use super::history::{is_earlier, GroupHistory, HistoryHolder, SeenHistories};
+use super::history::{GroupHistory, HistoryHolder, SeenHistories, is_earlier};
 use super::messages::{GroupLocation, HistoryLocation};
 use super::race::{LastErrors, Located, Race};
 use crate::runtime::ClientFitness;
@@ -59,10 +59,10 @@ pub(super) async fn search(
     let members = voters.keys().copied().collect();
     let mut search = MemberSearch { members, seen, ..MemberSearch::default() };
     race.add(voters.into_values());
-    if let Some(current) = current {
-        if let Some(located) = race.begin_with(current).await {
-            search.note(located, &mut race, last_errors);
-        }
+    if let Some(current) = current
+        && let Some(located) = race.begin_with(current).await
+    {
+        search.note(located, &mut race, last_errors);
     }
     while search.fitness() != Some(ClientFitness::Ready) {
         let Some(located) = race.next(search.needs_all_answers()).await? else { break };
@@ -177,8 +177,8 @@ impl MemberSearch {
                 (
                     Code::GroupNotFound,
                     format!(
-                    "neither the catalog nor a node that answers has group {group_id}: {last_errors}"
-                ),
+                        "neither the catalog nor a node that answers has group {group_id}: {last_errors}"
+                    ),
                 )
             }
             (_, all @ [code, ..]) if self.nodes.is_empty() && all.iter().all(is_refused) => {

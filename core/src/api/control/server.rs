@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use super::answers::begin;
 use super::caller::REQUEST_BYTES_MAX;
 use super::link::{ControlLink, LinkOutbox, Order, Priority};
-use super::messages::{decode, encode, gone_away, ControlAnswer, GO_AWAY};
+use super::messages::{ControlAnswer, GO_AWAY, decode, encode, gone_away};
 use super::share::ClientShare;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;

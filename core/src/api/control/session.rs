@@ -4,7 +4,7 @@ use std::fmt;
 use std::future::Future;
 use std::io;
 use std::path::Path;
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use super::caller::ControlCaller;
 use super::connections::Connections;
 use super::endpoints::{Endpoints, Tcp};
 use super::link::Priority;
-use super::messages::{other_version, ControlAnswer, ControlRequest};
+use super::messages::{ControlAnswer, ControlRequest, other_version};
 use super::race::{LastErrors, Race};
 use crate::api::pending::Pending;
 use crate::api::scheduler::{self, Scheduler};

@@ -1,8 +1,8 @@
 //! The memory of clients. Each may fill a third of what the others leave with requests, and as much
 //! with answers. Readers leave a quarter of the whole to writers.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::types::client::ClientRole;
 

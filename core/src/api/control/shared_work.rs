@@ -82,7 +82,7 @@ impl<K: Ord, T: Clone + Send + 'static> SharedAttempts<K, T> {
         all.retain(|_, last| now < last.next_at + BACKOFF_MAX || last.is_running());
         let first_at = match all.get(&key) {
             Some(last) if now < last.next_at || !may_overlap && last.is_running() => {
-                return (last.progress.clone(), false)
+                return (last.progress.clone(), false);
             }
             Some(last) => last.first_at,
             None => now,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::answers::held_id;
 use super::connections::Connections;
-use super::messages::{other_version, ControlAnswer, ControlRequest, HeldId};
+use super::messages::{ControlAnswer, ControlRequest, HeldId, other_version};
 use crate::api::scheduler::Scheduler;
 use crate::runtime::NodeHandle;
 use crate::types::error::{Code, Error, Result};

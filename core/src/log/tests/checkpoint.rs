@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{entries, open, small};
 use crate::disk::{FileSystem, MemoryDisk};
-use crate::log::checkpoint::{group_key, CheckpointState, WriteBatch, BATCH_ROWS, STATE_KEY};
+use crate::log::checkpoint::{BATCH_ROWS, CheckpointState, STATE_KEY, WriteBatch, group_key};
 use crate::log::index::EntryLocation;
 use crate::log::reader::{CollectedEntries, GroupReader};
 use crate::log::sled_checkpoint::SledCheckpoints;

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType};
 
 use super::{entries, entry};
-use crate::log::batch::{is_intact, BatchHeader, JournalBatch, BATCH_HEADER_BYTES};
-use crate::log::codec::*;
 use crate::log::Record;
+use crate::log::batch::{BATCH_HEADER_BYTES, BatchHeader, JournalBatch, is_intact};
+use crate::log::codec::*;
 use crate::types::chain::ByteChain;
 
 fn sample() -> Vec<Entry> {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{entries, open, Random};
+use super::{Random, entries, open};
 use crate::disk::{Disk, MemoryDisk, OpenMode};
 use crate::log::*;
 use crate::types::ids::RaftId;

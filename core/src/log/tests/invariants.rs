@@ -1,7 +1,7 @@
 //! Misuses the log, or damages its memory, and expects an assertion before any file is harmed.
 
 use super::*;
-use crate::log::checkpoint::{put_chunk, WriteBatch};
+use crate::log::checkpoint::{WriteBatch, put_chunk};
 use crate::log::maintenance_job::MaintenanceResult;
 
 impl Log {

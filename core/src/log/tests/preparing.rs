@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::*;
 use crate::disk::{Disk, File, OpenMode};
-use crate::log::segment::{SegmentFiles, FILL_BYTES};
+use crate::log::segment::{FILL_BYTES, SegmentFiles};
 
 #[derive(Default)]
 struct Counts {

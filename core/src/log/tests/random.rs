@@ -7,7 +7,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType};
 
 use super::model::{Model, ModelGroup};
-use super::{open, Random};
+use super::{Random, open};
 use crate::disk::MemoryDisk;
 use crate::log::*;
 use crate::types::ids::{RaftId, Uuid};

@@ -1,10 +1,10 @@
 //! Tests in which maintenance fails halfway, for lack of descriptors or space.
 
 use std::io;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::checkpoint::{fill, Folder};
+use super::checkpoint::{Folder, fill};
 use super::model::{Model, ModelGroup};
 use super::*;
 use crate::disk::{File, OpenMode};
@@ -413,7 +413,7 @@ fn a_failed_write_of_sled_is_repaired_without_a_restart() {
 
 #[test]
 fn a_reopened_tree_with_an_earlier_row_is_not_accepted() {
-    use super::super::checkpoint::{CheckpointState, WriteBatch, STATE_KEY};
+    use super::super::checkpoint::{CheckpointState, STATE_KEY, WriteBatch};
 
     fn progress(checkpointed_lsn: Lsn) -> Vec<u8> {
         CheckpointState { checkpointed_lsn, ..CheckpointState::default() }.encode()

@@ -7,8 +7,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{flock, FallocateFlags, FlockOperation, OFlags};
-use rustix::io::{retry_on_intr, Errno};
+use rustix::fs::{FallocateFlags, FlockOperation, OFlags, flock};
+use rustix::io::{Errno, retry_on_intr};
 
 use super::process::with_write_signals_blocked;
 

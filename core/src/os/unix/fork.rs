@@ -226,7 +226,7 @@ fn for_each_descriptor(visit: impl Fn(RawFd)) {
 
     #[cfg(target_os = "linux")]
     {
-        use rustix::fs::{open, Mode, OFlags, RawDir};
+        use rustix::fs::{Mode, OFlags, RawDir, open};
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         if let Ok(folder) = open(c"/proc/self/fd", flags, Mode::empty()) {
             let mut buffer = [MaybeUninit::uninit(); 2048];

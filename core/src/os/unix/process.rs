@@ -1,11 +1,11 @@
 //! The process: its signals, user, clock, memory and symbols.
 
 use std::cell::Cell;
-use std::ffi::{c_int, c_void, CStr};
+use std::ffi::{CStr, c_int, c_void};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 
 /// If one of these is blocked, a fault ends the process without running its crash handler.
 const FAULT_SIGNALS: [c_int; 7] = [
@@ -99,11 +99,7 @@ pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
 /// Runs `write` so that a SIGXFSZ cannot end the process. Every write to a file needs that, because
 /// the calling thread may be the program's. On the library's threads it costs no system call.
 pub(super) fn with_write_signals_blocked<R>(write: impl FnOnce() -> R) -> R {
-    if HAS_ADOPTED.get() {
-        write()
-    } else {
-        with_signals_blocked(write)
-    }
+    if HAS_ADOPTED.get() { write() } else { with_signals_blocked(write) }
 }
 
 struct RestoreMask(SignalMask);

@@ -1,6 +1,6 @@
 //! The process. It has no signals, and an administrator's files inherit their permissions.
 
-use std::ffi::{c_void, CStr};
+use std::ffi::{CStr, c_void};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 

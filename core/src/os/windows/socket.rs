@@ -4,12 +4,12 @@ use std::io::{self, Read};
 use std::mem::MaybeUninit;
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::os::windows::io::{AsRawSocket, AsSocket, BorrowedSocket, FromRawSocket, IntoRawSocket};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use socket2::{SockRef, Socket};
-use windows_sys::Win32::Networking::WinSock::{WSAPoll, POLLRDNORM, POLLWRNORM, WSAPOLLFD};
+use windows_sys::Win32::Networking::WinSock::{POLLRDNORM, POLLWRNORM, WSAPOLLFD, WSAPoll};
 
 use super::fork::CloseOnFork;
 use crate::os::stream::{self, ReadinessWatch, Stream};
@@ -157,11 +157,7 @@ impl Stream for BlockingSocket {
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
         self.repeat(POLLRDNORM, timeout, |mut socket| {
-            if self.0.is_input_shut.load(Ordering::SeqCst) {
-                Ok(0)
-            } else {
-                socket.read(buffer)
-            }
+            if self.0.is_input_shut.load(Ordering::SeqCst) { Ok(0) } else { socket.read(buffer) }
         })
     }
 

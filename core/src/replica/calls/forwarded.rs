@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::entry::ProposalId;
 use crate::types::ids::{Index, RaftId, Term};
 

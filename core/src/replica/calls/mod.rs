@@ -14,7 +14,7 @@ use self::forwarded::ForwardedProposals;
 use self::pending::PendingProposals;
 pub use self::proposing::CallHandler;
 use self::reads::Reads;
-use self::room::{fits, RoomWaiters};
+use self::room::{RoomWaiters, fits};
 use self::ticks::KeyTicker;
 use super::context::Context;
 use super::data::clock::Tick;
@@ -24,7 +24,7 @@ use super::data::memory::GROUP_BYTES_MIN;
 use super::data::options::ReplicaOptions;
 use super::machine::{ApplyBatch, MachineTracker};
 use super::outbox::Outbox;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{Index, Term};
 use crate::types::message::{Completion, Envelope, PeerMessage};
@@ -185,8 +185,7 @@ impl<C> Calls<C> {
 
     /// The group skips the entry of one of this replica's proposals.
     pub fn on_skipped(&mut self, outbox: &mut Outbox<C>, sequence: u64) {
-        let message =
-            "the group skipped this entry at an operator's request, since no state machine could \
+        let message = "the group skipped this entry at an operator's request, since no state machine could \
              apply it";
         let error = Error::rejected(Code::ApplyFailed, message);
         self.proposals.complete(sequence, outbox.completions(), Err(error));

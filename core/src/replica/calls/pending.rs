@@ -18,8 +18,8 @@ use std::ops::RangeInclusive;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::deliberate::{is_on, Bug};
-use crate::replica::data::entry::{Payload, ProposalId, BLOCK_BYTES};
+use crate::deliberate::{Bug, is_on};
+use crate::replica::data::entry::{BLOCK_BYTES, Payload, ProposalId};
 use crate::replica::outbox::CompletedCalls;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{RaftId, Term};

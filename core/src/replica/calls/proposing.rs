@@ -6,18 +6,18 @@ use bytes::Bytes;
 
 use super::forwarded::{ForwardOrder, ForwardedProposals};
 use super::room::fits;
-use super::{lags, overload, Calls};
-use crate::deliberate::{is_on, Bug};
+use super::{Calls, lags, overload};
+use crate::deliberate::{Bug, is_on};
 use crate::log::LogAdmission;
 use crate::replica::consensus::{Consensus, Proposer};
 use crate::replica::context::Context;
-use crate::replica::data::entry::{key_bytes, ProposalId, PROPOSAL_ID_BYTES_MAX};
+use crate::replica::data::entry::{PROPOSAL_ID_BYTES_MAX, ProposalId, key_bytes};
 use crate::replica::data::event::WantedRoom;
 use crate::replica::data::memory::GROUP_BYTES_MIN;
 use crate::replica::machine::MachineTracker;
-use crate::replica::members::{witness, Members, Roster};
+use crate::replica::members::{Members, Roster, witness};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{Index, RaftId, Term, FEATURE_LEVEL_KEYS, NUMBER_LIMIT};
+use crate::types::ids::{FEATURE_LEVEL_KEYS, Index, NUMBER_LIMIT, RaftId, Term};
 use crate::types::message::PeerMessage;
 
 /// Limit on the bytes of proposals in one message to raft-rs or to the leader.
@@ -130,13 +130,13 @@ impl<C> CallHandler<'_, C> {
     /// Appends proposals, after a tick if one of them has an idempotency key and a tick is due.
     fn append(&mut self, data: Vec<Bytes>, proposer: Proposer) -> bool {
         let term = self.consensus.term();
-        if data.iter().any(|data| key_bytes(data) > 0) {
-            if let Some(tick) = self.calls.ticker.due(self.cx, term, self.machine.keys()) {
-                if !self.consensus.append(vec![tick], proposer) {
-                    return false;
-                }
-                self.calls.ticker.on_appended(term, self.cx.now());
+        if data.iter().any(|data| key_bytes(data) > 0)
+            && let Some(tick) = self.calls.ticker.due(self.cx, term, self.machine.keys())
+        {
+            if !self.consensus.append(vec![tick], proposer) {
+                return false;
             }
+            self.calls.ticker.on_appended(term, self.cx.now());
         }
         self.consensus.append(data, proposer)
     }
@@ -282,11 +282,7 @@ impl<C> CallHandler<'_, C> {
             && bytes > share_bytes / 2
             && self.machine.unapplied_bytes() <= group.unapplied_bytes_max
             && self.calls.forwarded.may_exempt(self.machine.applied());
-        if is_exempt {
-            ForwardDecision::Exempt
-        } else {
-            ForwardDecision::Refused
-        }
+        if is_exempt { ForwardDecision::Exempt } else { ForwardDecision::Refused }
     }
 
     fn refuse_forwarded(&mut self, code: Code) {

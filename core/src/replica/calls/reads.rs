@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::options::ReplicaOptions;
 use crate::replica::outbox::CompletedCalls;
 use crate::types::error::Error;
@@ -129,19 +129,19 @@ impl<C> Reads<C> {
 
     /// The read index of a batch is known.
     pub fn on_known(&mut self, sequence: u64, index: Index) {
-        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.sequence == sequence) {
-            if batch.state.is_open() {
-                batch.state = ReadBatchStage::Known { index };
-            }
+        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.sequence == sequence)
+            && batch.state.is_open()
+        {
+            batch.state = ReadBatchStage::Known { index };
         }
     }
 
     /// The leader refused to give a read index. It is requested again at `tick`.
     pub fn on_refused(&mut self, sequence: u64, tick: u64) {
-        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.sequence == sequence) {
-            if matches!(batch.state, ReadBatchStage::Asked { .. }) {
-                batch.state = ReadBatchStage::Due { tick };
-            }
+        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.sequence == sequence)
+            && matches!(batch.state, ReadBatchStage::Asked { .. })
+        {
+            batch.state = ReadBatchStage::Due { tick };
         }
     }
 

@@ -6,8 +6,8 @@
 //! While it *probes* a member, it counts nothing, and repeats its append for each heartbeat that is
 //! answered. On a slow link, those copies would pile up. So a large probe leaves without entries.
 
-use raft::eraftpb::{Message, MessageType};
 use raft::ProgressState;
+use raft::eraftpb::{Message, MessageType};
 
 use super::Consensus;
 use crate::replica::data::entry::entry_bytes;

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use slog::{Drain, Key, Level, Logger, OwnedKVList, Record, Serializer, KV};
+use slog::{Drain, KV, Key, Level, Logger, OwnedKVList, Record, Serializer};
 use tracing::{debug, enabled, error, trace, warn};
 
 use crate::types::ids::{GroupId, RaftId};

@@ -29,10 +29,10 @@ use super::context::Context;
 use super::data::clock::Clock;
 use super::data::conf_change::ConfChange;
 use super::data::entry::{entry_bytes, entry_of};
-use super::data::membership::{same_configuration, Membership};
+use super::data::membership::{Membership, same_configuration};
 use super::data::snapshot::SnapshotMeta;
 use super::outbox::Outbox;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::HardState;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Term};
@@ -332,10 +332,11 @@ impl Consensus {
 
     /// Asks for votes without waiting for an election timeout, if this replica is a follower.
     pub fn campaign(&mut self) {
-        if self.is_voter() && self.node.raft.state == StateRole::Follower {
-            if let Err(error) = self.node.campaign() {
-                tracing::debug!(group = self.group_id, "raft does not campaign: {error}");
-            }
+        if self.is_voter()
+            && self.node.raft.state == StateRole::Follower
+            && let Err(error) = self.node.campaign()
+        {
+            tracing::debug!(group = self.group_id, "raft does not campaign: {error}");
         }
     }
 

@@ -5,11 +5,11 @@
 
 use std::collections::VecDeque;
 
-use raft::eraftpb::{Entry, Message, MessageType};
 use raft::ReadState;
+use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::Consensus;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::{HardState, Record};
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;

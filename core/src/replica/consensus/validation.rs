@@ -7,11 +7,11 @@
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::Consensus;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::entry::{is_internal, ProposalId};
+use crate::replica::data::entry::{ProposalId, is_internal};
 use crate::replica::data::snapshot::SnapshotMeta;
-use crate::types::ids::{Index, RaftId, Term, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::types::ids::{Index, NUMBER_LIMIT, RaftId, TERM_STEP_MAX, Term};
 
 /// The error is the reason, for the log.
 type Check = Result<(), &'static str>;

@@ -2,7 +2,7 @@
 
 use super::Replica;
 use crate::replica::data::snapshot::Fetched;
-use crate::replica::members::{founding, ReplicaPhase};
+use crate::replica::members::{ReplicaPhase, founding};
 use crate::types::error::{Code, Error, Result};
 use crate::types::message::Completion;
 

@@ -4,12 +4,12 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::Replica;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::{HardState, Record};
 use crate::replica::calls::overload;
 use crate::replica::consensus::{Consensus, ImmediateOutput, InitialRaftState, Proposer};
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::entry::{asks_for_comparison, COMPARE_STATES};
+use crate::replica::data::entry::{COMPARE_STATES, asks_for_comparison};
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::members::removal::Removal;
 use crate::replica::members::{ReplicaPhase, Roster};
@@ -206,10 +206,11 @@ impl<C> Replica<C> {
             return self.on_removed(Removal::default());
         }
         self.health_handler().on_membership_changed(term);
-        if self.phase.leads() && !self.members.membership().is_voter(self.cx.raft_id()) {
-            if let Some(consensus) = self.phase.consensus_mut() {
-                consensus.step_down();
-            }
+        if self.phase.leads()
+            && !self.members.membership().is_voter(self.cx.raft_id())
+            && let Some(consensus) = self.phase.consensus_mut()
+        {
+            consensus.step_down();
         }
     }
 

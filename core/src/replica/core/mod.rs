@@ -7,7 +7,7 @@ mod bootstrap;
 mod drain;
 mod step;
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -35,7 +35,7 @@ use super::members::removal::{self, Removal};
 use super::members::{ChangeHandler, Members, MembershipChanges, ReplicaPhase, Reports, Roster};
 use super::snapshots::{SnapshotHandler, Snapshots};
 use super::start::{self, LoggedGroup, Starter};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::{EntryReader, RecoveredGroup};
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Outcome, Result};
@@ -528,10 +528,10 @@ impl<C> Replica<C> {
     }
 
     fn campaign(&mut self) {
-        if self.diagnosis().may_campaign() {
-            if let Some(consensus) = self.phase.consensus_mut() {
-                consensus.campaign();
-            }
+        if self.diagnosis().may_campaign()
+            && let Some(consensus) = self.phase.consensus_mut()
+        {
+            consensus.campaign();
         }
     }
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::Replica;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::LogAdmission;
 use crate::replica::calls::overload;
 use crate::replica::consensus::Consensus;
@@ -14,11 +14,11 @@ use crate::replica::data::event::ReplicaEvent;
 use crate::replica::data::key_table::StoredKeys;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::SnapshotMeta;
-use crate::replica::machine::{skipping, OpenedState};
+use crate::replica::machine::{OpenedState, skipping};
 use crate::replica::members::removal::{self, Removal};
-use crate::replica::members::{formation, founding, succession, ReplicaPhase, Roster, SenderKind};
+use crate::replica::members::{ReplicaPhase, Roster, SenderKind, formation, founding, succession};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{Index, NUMBER_LIMIT, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage, PeerRefusal};
 use crate::types::refusal::EntryResult;
 use crate::types::report::{Impairment, LeaderReport, MemberReport};
@@ -559,10 +559,10 @@ impl<C> Replica<C> {
     /// Starts consensus if a message shows that the group has formed, or has added this node.
     /// Returns whether it does.
     fn start_for(&mut self, peer: PeerIdentity, envelope: &Envelope) -> Result<bool> {
-        if let ReplicaPhase::Forming(forming) = &mut self.phase {
-            if forming.on_formed_peer(&self.cx, envelope.formation) {
-                return self.finish_forming().map(|()| true);
-            }
+        if let ReplicaPhase::Forming(forming) = &mut self.phase
+            && forming.on_formed_peer(&self.cx, envelope.formation)
+        {
+            return self.finish_forming().map(|()| true);
         }
         // Only a leader shows that a majority has the backup. A candidate may be the only one.
         if matches!(self.phase, ReplicaPhase::Fetching(_)) && !formation::is_from_leader(envelope) {
@@ -758,10 +758,10 @@ impl<C> Replica<C> {
         {
             // A member that refuses entries would drop its backlog, and be probed again at once.
             let report = self.diagnosis().roster().and_then(|roster| roster.report_of_peer(from));
-            if !report.is_some_and(|report| report.refuses_entries) {
-                if let Some(consensus) = self.phase.consensus_mut() {
-                    consensus.end_empty_probe(&message);
-                }
+            if !report.is_some_and(|report| report.refuses_entries)
+                && let Some(consensus) = self.phase.consensus_mut()
+            {
+                consensus.end_empty_probe(&message);
             }
             self.step_consensus(message);
         }

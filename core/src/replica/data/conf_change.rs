@@ -8,12 +8,12 @@ use prost::Message as _;
 use raft::eraftpb;
 
 use super::membership::{
-    check_witnesses, ConfiguredRole, MachineVersion, MemberRecord, Membership, MEMBERS_MAX,
+    ConfiguredRole, MEMBERS_MAX, MachineVersion, MemberRecord, Membership, check_witnesses,
 };
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX};
+use crate::types::ids::{ADDRESS_BYTES_MAX, Index, NodeId, RaftId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::problem::ProblemKind;
 

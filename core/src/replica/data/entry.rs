@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use raft::eraftpb::{Entry, EntryType};
 
 use crate::types::chain::SHARED_BYTES_MIN;
-use crate::types::ids::{Index, RaftId, NUMBER_LIMIT};
+use crate::types::ids::{Index, NUMBER_LIMIT, RaftId};
 use crate::types::proposal::EntryKey;
 
 /// Identifies a proposal. No other proposal of the group ever has the same id.
@@ -57,11 +57,7 @@ impl ProposalId {
 
 /// How many bytes at the start of a proposal's data are its idempotency key.
 pub fn key_bytes(data: &[u8]) -> usize {
-    if data.starts_with(KEY_MARK) {
-        KEY_BYTES
-    } else {
-        0
-    }
+    if data.starts_with(KEY_MARK) { KEY_BYTES } else { 0 }
 }
 
 /// The idempotency key of an entry, if it has one.

@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 
 use super::entry::{KeyLimits, KeyTick};
 use super::membership::Membership;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;
 use crate::types::proposal::EntryKey;
@@ -213,14 +213,16 @@ impl KeyTable {
         };
         let ages_bytes = usize::try_from(head.get_u64_le()).ok()?.checked_mul(AGE_BYTES)?;
         let (ages, records) = rest.split_at_checked(ages_bytes)?;
-        for mut age in ages.chunks_exact(AGE_BYTES) {
+        for age in ages.as_chunks::<AGE_BYTES>().0 {
+            let mut age = &age[..];
             table.ages.push(KeyAge { index: age.get_u64_le(), age_ms: age.get_u64_le() });
         }
-        let read = |mut record: &[u8]| {
+        let read = |record: &[u8; RECORD_BYTES]| {
+            let mut record = &record[..];
             let index = record.get_u64_le();
             (index, LatestCall { id: record.get_u128_le(), sequence: record.get_u64_le() })
         };
-        table.records = records.chunks_exact(RECORD_BYTES).map(read).collect();
+        table.records = records.as_chunks().0.iter().map(read).collect();
         table.indexes = table.records.iter().map(|(index, record)| (record.id, *index)).collect();
         let indexes = [table.tick_index, table.expired_index, table.last_index()];
         let mut indexes = indexes.into_iter().chain(table.ages.iter().map(|age| age.index));

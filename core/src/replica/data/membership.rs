@@ -13,7 +13,7 @@ use raft::eraftpb::ConfState;
 use crate::diagnostics::printable::printable;
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
+use crate::types::ids::{ADDRESS_BYTES_MAX, Index, NUMBER_LIMIT, NodeId, RaftId, Term, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::status::Member;
 use crate::types::status::MemberRole;

@@ -11,10 +11,10 @@ use super::distrust::{DistrustedStates, IndexRange};
 use super::snapshot::InitialState;
 use crate::options::InitialMember;
 use crate::types::charter::{
-    generation_of, with_generation, Charter, Generation, Site, UndeletedState,
+    Charter, Generation, Site, UndeletedState, generation_of, with_generation,
 };
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
+use crate::types::ids::{FEATURE_LEVEL_MIN, GroupId, Index, NodeId, RaftId, Uuid};
 use crate::types::message::BootstrapChoice;
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use raft::eraftpb::{Snapshot, SnapshotMetadata};
 
 use super::membership::Membership;
-use crate::types::ids::{Index, Term, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{Index, NUMBER_LIMIT, Term, Uuid};
 
 /// A new group starts as if its log were compacted up to this entry. So a member that joins always
 /// begins with a snapshot, which contains the membership.

@@ -14,7 +14,7 @@
 use raft::eraftpb::MessageType;
 
 use super::HealthHandler;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::MemberRecord;
@@ -37,11 +37,7 @@ pub struct FormationConflicts {
 impl FormationConflicts {
     /// The warning that the group has two histories.
     pub fn warning(&self, now: Tick) -> Option<&Error> {
-        if now < self.warns_until {
-            self.warning.as_ref()
-        } else {
-            None
-        }
+        if now < self.warns_until { self.warning.as_ref() } else { None }
     }
 
     pub fn survivor(&self, now: Tick) -> Option<&Error> {

@@ -1,15 +1,15 @@
 //! Whether a replica serves and is fit to lead, and what it reports to the other members.
 
-use super::quorum::Quorum;
 use super::HealthTracker;
-use crate::deliberate::{is_on, Bug};
+use super::quorum::Quorum;
+use crate::deliberate::{Bug, is_on};
 use crate::replica::calls::Calls;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
-use crate::replica::machine::{released_log, MachineTracker};
+use crate::replica::machine::{MachineTracker, released_log};
 use crate::replica::members::removal::Removal;
-use crate::replica::members::{witness, Members, MembershipChanges, ReplicaPhase, Reports, Roster};
+use crate::replica::members::{Members, MembershipChanges, ReplicaPhase, Reports, Roster, witness};
 use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
 use crate::types::ids::{Index, RaftId};
@@ -94,11 +94,7 @@ impl<'a, C> Diagnosis<'a, C> {
     pub(super) fn machine_waits_since(&self) -> Option<Tick> {
         let sample = &self.health.sample;
         let is_stuck = self.machine_has_work() && self.machine.applied() == sample.applied;
-        if is_stuck {
-            sample.machine_stuck_since
-        } else {
-            None
-        }
+        if is_stuck { sample.machine_stuck_since } else { None }
     }
 
     /// Since when records have waited for the disk.

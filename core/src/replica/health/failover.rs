@@ -15,8 +15,8 @@
 use raft::eraftpb::{Message, MessageType};
 
 use super::HealthHandler;
-use crate::deliberate::{is_on, Bug};
-use crate::replica::data::clock::{mix, Tick};
+use crate::deliberate::{Bug, is_on};
+use crate::replica::data::clock::{Tick, mix};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 
 /// The term and the index of a voter's last entry, whether it is a full member, and a tiebreaker.

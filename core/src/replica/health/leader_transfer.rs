@@ -11,8 +11,8 @@
 use std::cmp::Reverse;
 
 use super::diagnosis::Diagnosis;
-use super::{rank, HealthHandler};
-use crate::deliberate::{is_on, Bug};
+use super::{HealthHandler, rank};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::members::Roster;
@@ -402,10 +402,10 @@ impl<C> HealthHandler<'_, C> {
                 self.health.leader_transfer.requested =
                     Some(RequestedLeaderTransfer { to, call, deadline, waits_for, report_count });
                 // Waiting for the next regular heartbeat would delay the transfer.
-                if self.diagnosis().roster().is_some_and(|roster| !is_ready(&roster, target)) {
-                    if let Some(consensus) = self.phase.consensus_mut() {
-                        consensus.ping();
-                    }
+                if self.diagnosis().roster().is_some_and(|roster| !is_ready(&roster, target))
+                    && let Some(consensus) = self.phase.consensus_mut()
+                {
+                    consensus.ping();
                 }
             }
         }

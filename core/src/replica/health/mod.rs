@@ -24,7 +24,7 @@ use self::pauses::SnapshotPauses;
 pub use self::problems::{ConditionKey, HealthCondition};
 use self::sleep::SleepTracker;
 pub use self::status::{StatusIndexes, StatusSummary};
-use super::calls::{overload, Calls};
+use super::calls::{Calls, overload};
 use super::consensus::Leadership;
 use super::context::Context;
 use super::data::clock::Tick;

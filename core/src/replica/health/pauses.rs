@@ -5,8 +5,8 @@
 
 use super::diagnosis::Diagnosis;
 use super::leader_transfer::COOLDOWN_ELECTIONS_MAX;
-use super::{rank, HealthHandler};
-use crate::deliberate::{is_on, Bug};
+use super::{HealthHandler, rank};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::clock::Tick;
 use crate::replica::members::Roster;
 use crate::replica::snapshots::SnapshotNeed;

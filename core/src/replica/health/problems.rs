@@ -9,7 +9,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::data::memory::OversizedEntry;
 use crate::replica::data::snapshot::FORMATION_INDEX;
-use crate::replica::members::{succession, ReplicaPhase, Roster};
+use crate::replica::members::{ReplicaPhase, Roster, succession};
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
 use crate::types::problem::{Problem, ProblemKind, Severity};
@@ -389,7 +389,7 @@ impl<C> Diagnosis<'_, C> {
                 return kind.with(cause.unwrap_or_default()).of_node(leader);
             }
             ProblemKind::Unlinked => {
-                return links::describe_missing(roster, &self.cx.options.node.advertised_address)
+                return links::describe_missing(roster, &self.cx.options.node.advertised_address);
             }
             ProblemKind::SnapshotRefused => return self.describe_full_recipient(),
             ProblemKind::LogUnreadable if cause.is_none() => {

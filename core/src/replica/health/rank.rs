@@ -4,7 +4,7 @@
 //! earlier than a leader acts on it. So trouble that hits all members at once moves nothing.
 
 use super::diagnosis::Diagnosis;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::MemberRecord;
 use crate::replica::members::Roster;

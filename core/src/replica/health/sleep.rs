@@ -9,13 +9,13 @@
 //!
 //! To Raft, a sleeping replica is one whose clock is slow. So only liveness depends on any of this.
 
-use super::diagnosis::Diagnosis;
 use super::HealthHandler;
-use crate::deliberate::{is_on, Bug};
-use crate::replica::data::clock::{mix, Tick};
+use super::diagnosis::Diagnosis;
+use crate::deliberate::{Bug, is_on};
+use crate::replica::data::clock::{Tick, mix};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::data::sleep::{Liveness, NodeState, SleepTerms};
-use crate::replica::members::{needs_introduction, Reports, Roster};
+use crate::replica::members::{Reports, Roster, needs_introduction};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::PeerMessage;
 

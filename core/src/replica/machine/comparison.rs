@@ -228,10 +228,10 @@ impl Comparisons {
         answer_wanted: bool,
     ) {
         let own = self.hashes.get(&index).and_then(|hashes| hashes.get(&cx.raft_id()));
-        if to != cx.raft_id() {
-            if let Some(&hash) = own {
-                members.send(cx, to, PeerMessage::StateHash { index, hash, answer_wanted });
-            }
+        if to != cx.raft_id()
+            && let Some(&hash) = own
+        {
+            members.send(cx, to, PeerMessage::StateHash { index, hash, answer_wanted });
         }
     }
 

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
-use crate::replica::data::entry::{key_of, KeyLimits, KeyTick};
+use crate::replica::data::entry::{KeyLimits, KeyTick, key_of};
 use crate::replica::data::key_table::{KeyTable, KeyVerdict, StoredKeys};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, Term};

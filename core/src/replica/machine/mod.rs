@@ -27,8 +27,8 @@ pub use self::state::OpenedState;
 use super::consensus::Consensus;
 use super::context::Context;
 use super::data::clock::Tick;
-use super::data::effect::{MachineWork, BATCH_ENTRIES_MAX};
-use super::data::entry::{asks_for_comparison, entry_bytes, KeyTick};
+use super::data::effect::{BATCH_ENTRIES_MAX, MachineWork};
+use super::data::entry::{KeyTick, asks_for_comparison, entry_bytes};
 use super::data::membership::Membership;
 use super::data::memory::OversizedEntry;
 use super::outbox::{Outbox, Ticket};
@@ -217,21 +217,21 @@ impl MachineTracker {
     /// Takes the state machine out of service. Returns `error`, with the entries at which it
     /// failed.
     pub fn fail<C>(&mut self, cx: &mut Context<C>, mut error: Error) -> Error {
-        if error.code == Code::ApplyFailed {
-            if let Some((first, last)) = self.queue.current() {
-                let what = if first == last {
-                    format!("entry {first} could not be applied")
-                } else {
-                    format!(
-                        "one of the entries {first} to {last} could not be applied, and the next \
+        if error.code == Code::ApplyFailed
+            && let Some((first, last)) = self.queue.current()
+        {
+            let what = if first == last {
+                format!("entry {first} could not be applied")
+            } else {
+                format!(
+                    "one of the entries {first} to {last} could not be applied, and the next \
                          start finds out which one"
-                    )
-                };
-                error.message = format!("{what}: {}", error.message);
-                cx.meta.failed_through = last;
-                // The program may exit at once, and no other record may follow.
-                cx.sync_meta();
-            }
+                )
+            };
+            error.message = format!("{what}: {}", error.message);
+            cx.meta.failed_through = last;
+            // The program may exit at once, and no other record may follow.
+            cx.sync_meta();
         }
         self.status.enter(MachineStatus::Failed { error: error.clone(), is_given_up: false });
         error

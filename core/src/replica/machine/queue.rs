@@ -10,7 +10,7 @@ use raft::eraftpb::{Entry, EntryType};
 
 use super::keys::IdempotencyKeys;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::entry::{entry_bytes, is_internal, ProposalId};
+use crate::replica::data::entry::{ProposalId, entry_bytes, is_internal};
 use crate::replica::data::key_table::{KeyTable, KeyVerdict};
 use crate::replica::data::membership::Membership;
 use crate::replica::data::memory::{MemoryShares, OversizedEntry};

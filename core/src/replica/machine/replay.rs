@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::eraftpb::Entry;
 
 use super::keys::IdempotencyKeys;
-use crate::replica::data::entry::{is_internal, ProposalId};
+use crate::replica::data::entry::{ProposalId, is_internal};
 use crate::replica::data::key_table::{KeyVerdict, StoredKeys};
 use crate::replica::data::membership::Membership;
 use crate::types::ids::Index;

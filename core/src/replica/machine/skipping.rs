@@ -8,9 +8,9 @@
 //! A member that has applied the entry anyway, perhaps because its program is newer, has diverged
 //! from the others. It gets the state of a member that has skipped the entry.
 
-use super::released_log::released_index;
 use super::MachineTracker;
-use crate::deliberate::{is_on, Bug};
+use super::released_log::released_index;
+use crate::deliberate::{Bug, is_on};
 use crate::log::RecoveredGroup;
 use crate::replica::context::Context;
 use crate::replica::data::distrust::Distrust;

@@ -3,7 +3,7 @@
 
 use super::restore::RestoreState;
 use super::{IdempotencyKeys, MachineStatus, MachineTracker};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::Record;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
@@ -11,7 +11,7 @@ use crate::replica::data::distrust::Distrust;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::key_table::StoredKeys;
 use crate::replica::data::membership::Membership;
-use crate::replica::data::snapshot::{SnapshotMeta, FORMATION_INDEX};
+use crate::replica::data::snapshot::{FORMATION_INDEX, SnapshotMeta};
 use crate::replica::members::{Members, Roster};
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::error::{Code, Error, Result};
@@ -156,7 +156,7 @@ impl MachineTracker {
             None if applied >= compacted => {
                 return OpenedState::Resumed {
                     snapshot_wanted: self.on_trusted_state(cx, reported),
-                }
+                };
             }
             Some(reason @ Distrust::HasSkipped(_)) => reason.describe(),
             Some(reason) if applied >= compacted => reason.describe(),
@@ -279,10 +279,9 @@ impl MachineTracker {
     /// Records have become durable.
     pub fn on_persisted<C>(&mut self, outbox: &mut Outbox<C>) {
         if let RestoreState::Recording { snapshot, durable_with: Some(ticket), .. } = &self.restore
+            && outbox.is_durable(*ticket)
         {
-            if outbox.is_durable(*ticket) {
-                self.on_snapshot_recorded(outbox, snapshot.index);
-            }
+            self.on_snapshot_recorded(outbox, snapshot.index);
         }
     }
 

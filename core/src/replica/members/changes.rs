@@ -8,11 +8,11 @@
 use super::pause::ProposalPauses;
 use super::removal::Removal;
 use super::roster::{Reports, Roster};
-use super::{targets, Members};
+use super::{Members, targets};
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::conf_change::{plan, ChangePlan, ConfChange};
+use crate::replica::data::conf_change::{ChangePlan, ConfChange, plan};
 use crate::replica::data::event::ChangeRequest;
 use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::types::change::{Change, ChangeKind};
@@ -150,7 +150,7 @@ impl<C> PendingChange<C> {
                 (entry_id, reports.is_confirmed(entry_id.0, removal))
             }
             ChangeStage::Reading | ChangeStage::Trying(_) | ChangeStage::Appended(_) => {
-                return None
+                return None;
             }
         };
         has_succeeded.then_some(entry_id)
@@ -336,11 +336,13 @@ impl<C> MembershipChanges<C> {
         };
         for change in &mut self.pending {
             // It may hear of its removal without ever getting the entry.
-            if let (ChangeStage::Trying(view), [step]) = (change.stage, &change.request.steps[..]) {
-                if is_removed && change.unanswered > 0 && is_own_removal(step) {
-                    let entry_id = (view.commit_index, view.term);
-                    change.stage = ChangeStage::Unconfirmed(entry_id, Voters::Changed);
-                }
+            if let (ChangeStage::Trying(view), [step]) = (change.stage, &change.request.steps[..])
+                && is_removed
+                && change.unanswered > 0
+                && is_own_removal(step)
+            {
+                let entry_id = (view.commit_index, view.term);
+                change.stage = ChangeStage::Unconfirmed(entry_id, Voters::Changed);
             }
         }
         let is_made =
@@ -474,7 +476,7 @@ impl<C> ChangeHandler<'_, C> {
         let led_term = self.consensus.leads().then(|| self.consensus.term());
         let error = match stage {
             ChangeStage::Appended(_) | ChangeStage::Joint(..) | ChangeStage::Unconfirmed(..) => {
-                return None
+                return None;
             }
             _ if request.cancellation.is_cancelled() => {
                 Error::rejected(Code::Cancelled, "the change was cancelled")
@@ -559,7 +561,7 @@ impl<C> ChangeHandler<'_, C> {
                 change.unanswered = change.unanswered.saturating_sub(1);
             }
             ChangeStage::Appended(_) | ChangeStage::Joint(..) | ChangeStage::Unconfirmed(..) => {
-                return
+                return;
             }
         }
         if error.code == Code::MembershipBusy && change.request.extends_timeout {

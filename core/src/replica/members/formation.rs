@@ -22,22 +22,22 @@ use raft::eraftpb::MessageType;
 use super::bootstrap::Bootstrap;
 use super::roster::Roster;
 use super::witness;
-use super::{initial_members, tombstone, Members};
-use crate::deliberate::{is_on, Bug};
+use super::{Members, initial_members, tombstone};
+use crate::deliberate::{Bug, is_on};
 use crate::options::{InitialMember, NodeOptions};
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{
-    check_witnesses, ConfiguredRole, MachineVersion, MemberRecord, Membership,
+    ConfiguredRole, MachineVersion, MemberRecord, Membership, check_witnesses,
 };
 use crate::replica::data::meta::{
-    formation_id, have_same_members, members_digest, FounderVersions, Meta,
+    FounderVersions, Meta, formation_id, have_same_members, members_digest,
 };
 use crate::replica::data::snapshot::Fetched;
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
+use crate::types::ids::{FEATURE_LEVEL_MIN, GroupId, NodeId, RaftId, Uuid};
 use crate::types::message::{
     BootstrapChoice, Envelope, MemberKind, PeerIdentity, PeerMessage, PeerRefusal,
 };

@@ -11,11 +11,11 @@
 //! started without a charter takes the generation of the formation that it joins.
 
 use super::bootstrap::Bootstrap;
-use super::formation::{first_membership, initial_raft_id, not_below_backup, Unformed};
-use crate::deliberate::{is_on, Bug};
+use super::formation::{Unformed, first_membership, initial_raft_id, not_below_backup};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::context::Context;
-use crate::replica::data::meta::{chartered_formation_id, FounderVersions, Meta};
-use crate::types::charter::{admits, generation_of, Charter};
+use crate::replica::data::meta::{FounderVersions, Meta, chartered_formation_id};
+use crate::types::charter::{Charter, admits, generation_of};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 

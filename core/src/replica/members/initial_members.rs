@@ -4,7 +4,7 @@
 //! nodes have empty directories. For a single-node list, one lost disk is enough. A replica
 //! therefore never runs with such a list while its group has other members.
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::options::GroupOptions;
 use crate::replica::consensus::ReplicaStorage;
 use crate::replica::data::conf_change::ConfChange;
@@ -58,11 +58,7 @@ pub fn check_start(
         is_shared |= has_others(&ConfChange::from_bytes(&entry.data)?.1);
         Ok(())
     })?;
-    if is_shared {
-        check_joining(options)
-    } else {
-        Ok(())
-    }
+    if is_shared { check_joining(options) } else { Ok(()) }
 }
 
 /// Checks a replica that is, or is about to become, one of several members.

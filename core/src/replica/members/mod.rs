@@ -37,7 +37,7 @@ use super::context::Context;
 use super::data::membership::{ConfiguredRole, MemberRecord, Membership};
 use super::data::snapshot::SnapshotMeta;
 use super::outbox::{Outbox, Ticket};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::Record;
 use crate::options::InitialMember;
 use crate::types::error::Result;
@@ -249,11 +249,7 @@ impl Members {
         if self.contact(from).is_none() && self.contacts.len() < CONTACTS_MAX {
             self.contacts.push((from, peer));
         }
-        if self.contact(from) == Some(peer) {
-            SenderKind::Known
-        } else {
-            SenderKind::Unknown
-        }
+        if self.contact(from) == Some(peer) { SenderKind::Known } else { SenderKind::Unknown }
     }
 
     fn contact(&self, raft_id: RaftId) -> Option<PeerIdentity> {

@@ -7,7 +7,7 @@
 //! log has caught up, and its state machine has applied everything that was committed then.
 
 use super::roster::{Reports, Roster};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::data::membership::{MemberRecord, Membership};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId};

@@ -12,19 +12,19 @@ use bytes::{Bytes, BytesMut};
 use raft::eraftpb::{Entry, EntryType};
 use serde::{Deserialize, Serialize};
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
 use crate::replica::consensus::SCAN_BYTES_MAX;
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::entry::{entry_of, ProposalId};
+use crate::replica::data::entry::{ProposalId, entry_of};
 use crate::replica::data::membership::{
-    ConfiguredRole, MachineVersion, MemberRecord, Membership, RecoveredLog, MEMBERS_MAX,
+    ConfiguredRole, MEMBERS_MAX, MachineVersion, MemberRecord, Membership, RecoveredLog,
 };
 use crate::replica::data::meta::Meta;
 use crate::replica::data::snapshot::{FORMATION_INDEX, FORMATION_TERM};
 use crate::types::charter::{Generation, Site};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, RaftId, Term, Uuid, FEATURE_LEVEL_MIN};
+use crate::types::ids::{FEATURE_LEVEL_MIN, Index, RaftId, Term, Uuid};
 use crate::types::status;
 
 /// A recovery raises the term by this much, beyond any election that the lost members have held. So
@@ -377,10 +377,10 @@ fn commit_configurations(
     let noticed_index = meta.repaired_index.min(group.hard_state.commit);
     let mut last = Membership::from_bytes(&group.membership)?;
     for_each_configuration(group, reader, |index, next| {
-        if index > noticed_index {
-            if let Some(skipped) = next.first_new_skip(&last) {
-                meta.distrusted.add_skip(skipped, index);
-            }
+        if index > noticed_index
+            && let Some(skipped) = next.first_new_skip(&last)
+        {
+            meta.distrusted.add_skip(skipped, index);
         }
         if !is_on(Bug::RecoverWithAnOldMembership) {
             last = next;

@@ -15,9 +15,9 @@
 
 use std::collections::BTreeSet;
 
+use super::Members;
 use super::phase::ReplicaPhase;
 use super::roster::{Reports, Roster};
-use super::Members;
 use crate::replica::consensus::InitialRaftState;
 use crate::replica::context::Context;
 use crate::replica::data::membership::{ConfiguredRole, Membership};

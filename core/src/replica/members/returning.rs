@@ -14,11 +14,11 @@
 use super::changes::ChangeHandler;
 use super::roster::Roster;
 use super::witness;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::options::GroupOptions;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::conf_change::{plan, ConfChange};
+use crate::replica::data::conf_change::{ConfChange, plan};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::RaftId;
@@ -69,11 +69,7 @@ impl<C> ChangeHandler<'_, C> {
                 let remove = Change::remove(node_id).of(spare.incarnation());
                 // A voter keeps its place until the joint configuration ends. A learner gives way
                 // at once, so a change that waits for the node always has a member to follow.
-                if votes(spare) {
-                    vec![remove]
-                } else {
-                    vec![remove, add]
-                }
+                if votes(spare) { vec![remove] } else { vec![remove, add] }
             }
         };
         if steps.iter().any(|step| step.kind.adds()) && self.changes.is_empty() {

@@ -2,10 +2,10 @@
 
 use std::ops::Deref;
 
+use super::Members;
 use super::peers::PeerStates;
 use super::removal::Removal;
-use super::Members;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Clock;
@@ -174,11 +174,7 @@ impl<'a> Deref for Reports<'a> {
 impl Reports<'_> {
     /// What a member has reported to this leader, if that is still valid.
     pub fn report_of(&self, raft_id: RaftId) -> Option<&MemberReport> {
-        if raft_id == self.own_id {
-            Some(&self.own)
-        } else {
-            self.report_of_peer(raft_id)
-        }
+        if raft_id == self.own_id { Some(&self.own) } else { self.report_of_peer(raft_id) }
     }
 
     /// What a member has last reported, however long ago; all zeroes if it never has.

@@ -9,7 +9,7 @@
 //! gives up its own only when that has arrived, so a source that lacks its state, or is lost
 //! meanwhile, costs no other copy.
 
-use super::{tombstone, Members};
+use super::{Members, tombstone};
 use crate::log::RecoveredGroup;
 use crate::replica::context::Context;
 use crate::replica::data::membership::{MemberRecord, Membership};

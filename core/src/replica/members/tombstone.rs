@@ -11,7 +11,7 @@
 use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::{HardState, RecoveredGroup};
 use crate::replica::context::Context;
 use crate::replica::data::meta::Meta;

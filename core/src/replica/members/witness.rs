@@ -7,13 +7,13 @@
 //! records that in the membership before the witness gets a log or a vote.
 
 use super::{ChangeHandler, Reports, Roster};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::context::Context;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord, Membership};
 use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_WITNESSES};
+use crate::types::ids::{FEATURE_LEVEL_WITNESSES, Index, RaftId};
 use crate::types::message::PeerMessage;
 
 /// The last entry that all full members have, and that a witness may therefore drop. A member that

@@ -2,10 +2,10 @@
 
 use raft::eraftpb::Message;
 
+use super::Snapshots;
 use super::compaction::covered_index;
 use super::schedule::{SnapshotNeed, SnapshotOutcome};
-use super::Snapshots;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::Record;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
@@ -14,7 +14,7 @@ use crate::replica::data::held_log::LogPart;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::machine::MachineTracker;
-use crate::replica::members::{witness, Members, Roster};
+use crate::replica::members::{Members, Roster, witness};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
 use crate::types::message::PeerMessage;
 

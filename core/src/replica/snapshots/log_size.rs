@@ -6,7 +6,7 @@
 
 use raft::eraftpb::Entry;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::consensus::ReplicaStorage;
 use crate::replica::context::Context;
 use crate::replica::data::entry::entry_bytes;

@@ -16,7 +16,7 @@ mod transfers;
 
 use raft::eraftpb::Entry;
 
-use self::compaction::{covered_index, Compaction};
+use self::compaction::{Compaction, covered_index};
 pub use self::handler::SnapshotHandler;
 use self::log_size::LogSize;
 use self::pause::ApplyPause;

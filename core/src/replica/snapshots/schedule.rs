@@ -7,7 +7,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use super::log_size::LogSize;
-use super::retry::{is_recent, RETRY_ELECTIONS};
+use super::retry::{RETRY_ELECTIONS, is_recent};
 use crate::log::LogAdmission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;

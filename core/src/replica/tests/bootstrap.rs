@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::world::{options_with, Machine, StoredSnapshot, World};
+use super::world::{Machine, StoredSnapshot, World, options_with};
 use crate::disk::MemoryDisk;
 use crate::replica::{Fetched, InitialState, ReplicaEvent, ReplicaOptions, SnapshotMeta};
 use crate::snapshot::DirectoryStorage;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::world::{options_with, space, World};
+use super::world::{World, options_with, space};
 use crate::log::LogAdmission;
 use crate::replica::{MemoryShares, PeerMessage, ReplicaEvent, WantedRoom};
 use crate::types::error::{Code, Error, Outcome};

@@ -1,6 +1,6 @@
 //! When the members of a group compare their states.
 
-use super::world::{options_with, World};
+use super::world::{World, options_with};
 use crate::machine::MachineKind;
 use crate::replica::data::entry::COMPARE_STATES;
 use crate::replica::{MachineWork, PeerMessage, ReplicaOptions};

@@ -1,7 +1,7 @@
 //! Changes of the voters whose commit only the leader knows of.
 
 use super::leader_transfer::live;
-use super::world::{learner, options, World};
+use super::world::{World, learner, options};
 use crate::replica::ReplicaEvent;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error};

@@ -1,6 +1,6 @@
 //! Two formations of one group that meet.
 
-use super::world::{learner, options, World};
+use super::world::{World, learner, options};
 use crate::replica::{PeerIdentity, ReplicaEvent, ReplicaOptions};
 use crate::types::error::Code;
 use crate::types::ids::Uuid;

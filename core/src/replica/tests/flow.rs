@@ -2,7 +2,7 @@
 
 use raft::eraftpb::MessageType;
 
-use super::world::{space, Packet, World};
+use super::world::{Packet, World, space};
 use crate::log::{LogAdmission, Record};
 use crate::replica::{PeerMessage, ReplicaEvent};
 use crate::types::error::{Code, Outcome};

@@ -1,6 +1,6 @@
 //! How groups form, and which members are refused.
 
-use super::world::{options, options_with, Machine, StoredSnapshot, World};
+use super::world::{Machine, StoredSnapshot, World, options, options_with};
 use crate::replica::{InitialState, ReplicaOptions, SnapshotMeta};
 use crate::types::charter::{Charter, Site};
 use crate::types::error::Code;

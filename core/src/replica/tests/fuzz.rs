@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::random::Chance;
-use super::world::{options_with, World, GROUP};
+use super::world::{GROUP, World, options_with};
 use crate::replica::{Envelope, PeerIdentity, PeerMessage, ReplicaEvent, SnapshotMeta};
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::report::LeaderReport;

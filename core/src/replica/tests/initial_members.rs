@@ -1,6 +1,6 @@
 //! A list of one initial member, which would form a second group if its node lost its disk.
 
-use super::world::{learner, options, World};
+use super::world::{World, learner, options};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Outcome, Result};
 use crate::types::ids::NodeId;

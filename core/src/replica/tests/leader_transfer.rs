@@ -1,6 +1,6 @@
 //! What a leader knows about the health of the members, and its automatic leadership transfers.
 
-use super::world::{learner, options, options_with, space, Packet, World};
+use super::world::{Packet, World, learner, options, options_with, space};
 use crate::log::LogAdmission;
 use crate::replica::{MachineWork, PeerMessage, ReplicaEvent};
 use crate::types::change::Change;

@@ -1,12 +1,12 @@
 //! The limits of the log hold across restarts, failed snapshots and dead members.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft::eraftpb::Entry;
 
 use super::leader_transfer::{live, machine_fails};
-use super::world::{options_with, space, Reader, World};
+use super::world::{Reader, World, options_with, space};
 use crate::log::{EntryReader, LogAdmission, Record};
 use crate::machine::MachineKind;
 use crate::options::GroupOptions;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::world::{learner, options, options_with, World};
+use super::world::{World, learner, options, options_with};
 use crate::machine::MachineKind;
 use crate::replica::{MachineWork, Membership, ReplicaEvent, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};

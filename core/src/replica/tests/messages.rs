@@ -3,9 +3,9 @@
 
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
-use super::world::{World, GROUP};
+use super::world::{GROUP, World};
 use crate::replica::{Envelope, PeerIdentity, PeerMessage, ReplicaEvent, SnapshotMeta};
-use crate::types::ids::{NodeId, RaftId, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::types::ids::{NUMBER_LIMIT, NodeId, RaftId, TERM_STEP_MAX, Uuid};
 use crate::types::message::PeerRefusal;
 use crate::types::status::Role;
 

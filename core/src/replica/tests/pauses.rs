@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::leader_transfer::leader;
-use super::world::{learner, options_with, space, World};
+use super::world::{World, learner, options_with, space};
 use crate::log::LogAdmission;
 use crate::machine::MachineKind;
 use crate::replica::{MachineWork, ReplicaEvent, ReplicaOptions};

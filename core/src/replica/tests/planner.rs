@@ -1,6 +1,6 @@
 //! Changes that any member is asked for, and the pause of a member that is removed.
 
-use super::world::{learner, options, Packet, World};
+use super::world::{Packet, World, learner, options};
 use crate::replica::{PeerMessage, ReplicaEvent};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Outcome};

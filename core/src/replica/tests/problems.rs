@@ -1,7 +1,7 @@
 //! What a replica reports about its health, in each role.
 
 use super::leader_transfer::{live, live_losing, machine_fails};
-use super::world::{learner, options, options_with, space, World};
+use super::world::{World, learner, options, options_with, space};
 use crate::log::LogAdmission;
 use crate::replica::{HealthCondition, MachineWork, ReplicaEvent, ReplicaOptions};
 use crate::types::change::Change;

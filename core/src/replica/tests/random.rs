@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::world::{options_with, World};
+use super::world::{World, options_with};
 use crate::machine::MachineKind;
 use crate::replica::ReplicaEvent;
 use crate::types::change::Change;
@@ -161,10 +161,10 @@ fn disturb(world: &mut World, chance: &mut Chance, replacing: &mut Replacing, no
                     _ => 0,
                 };
                 let packet = world.network.remove(position);
-                if let Some(packet) = packet {
-                    if !chance.one_in(12) {
-                        world.deliver(packet);
-                    }
+                if let Some(packet) = packet
+                    && !chance.one_in(12)
+                {
+                    world.deliver(packet);
                 }
             }
         }

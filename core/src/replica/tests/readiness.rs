@@ -1,6 +1,6 @@
 //! When a change of the voters begins, and when it gives up.
 
-use super::world::{learner, options, World};
+use super::world::{World, learner, options};
 use crate::replica::{ChangeRequest, ReplicaEvent, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome};

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use super::world::{learner, on_disk, options, LogModel, Reader, World};
+use super::world::{LogModel, Reader, World, learner, on_disk, options};
 use crate::log::Record;
-use crate::replica::{begin_with, continue_from, fence, memberships};
 use crate::replica::{HeldGroup, PeerIdentity, ReplicaEvent, ReplicaOptions, Succession};
+use crate::replica::{begin_with, continue_from, fence, memberships};
 use crate::types::change::Change;
 use crate::types::error::Code;
 use crate::types::ids::{NodeId, Uuid};

@@ -1,9 +1,9 @@
 //! The log of a member whose state machine has failed.
 
 use super::leader_transfer::{live, machine_fails};
-use super::world::{options_with, World};
+use super::world::{World, options_with};
 use crate::machine::MachineKind;
-use crate::replica::{has_released_log, ReplicaEvent, ReplicaOptions};
+use crate::replica::{ReplicaEvent, ReplicaOptions, has_released_log};
 use crate::types::ids::NodeId;
 
 /// The state machines of the `failed` nodes fail at the first of 200 entries. Returns its index.

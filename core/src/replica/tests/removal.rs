@@ -1,6 +1,6 @@
 //! What the others still need a removed replica for, and how it returns.
 
-use super::world::{learner, options, Packet, World, GROUP};
+use super::world::{GROUP, Packet, World, learner, options};
 use crate::replica::data::meta::Meta;
 use crate::replica::{Envelope, PeerIdentity, PeerMessage, ReplicaEvent};
 use crate::types::change::Change;

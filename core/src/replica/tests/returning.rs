@@ -1,7 +1,7 @@
 //! Tests of nodes that return with an empty data directory, and of standby learners.
 
 use super::members::without_returns;
-use super::world::{learner, options, options_with, World};
+use super::world::{World, learner, options, options_with};
 use crate::replica::{ReplicaEvent, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::{NodeId, Uuid};

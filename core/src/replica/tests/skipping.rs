@@ -2,7 +2,7 @@
 
 use super::world::{Reader, World};
 use crate::machine::MachineKind;
-use crate::replica::{may_keep_skipped, Effects, ReplicaEvent};
+use crate::replica::{Effects, ReplicaEvent, may_keep_skipped};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId};
 use crate::types::status::Role;

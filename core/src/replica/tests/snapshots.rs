@@ -2,7 +2,7 @@
 //! a power cut at every step.
 
 use super::world::{
-    learner, on_disk, options, options_with, Machine, Packet, StoredSnapshot, World,
+    Machine, Packet, StoredSnapshot, World, learner, on_disk, options, options_with,
 };
 use crate::log::Record;
 use crate::machine::MachineKind;

@@ -1,6 +1,6 @@
 //! Nodes on which a group was forgotten.
 
-use super::world::{learner, options, options_with, World};
+use super::world::{World, learner, options, options_with};
 use crate::options::GroupOptions;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::NodeId;

@@ -1,7 +1,7 @@
 //! A barrier that crosses the end of a segment is written in pieces, and a crash may keep any
 //! prefix of its records.
 
-use super::world::{learner, options, World};
+use super::world::{World, learner, options};
 use crate::log::Record;
 use crate::replica::{PeerIdentity, ReplicaEvent};
 use crate::types::change::Change;

@@ -38,7 +38,7 @@ use std::path::PathBuf;
 
 use raft::eraftpb::{Entry, EntryType, Message};
 
-use super::world::{options, space, World};
+use super::world::{World, options, space};
 use crate::log::{LogAdmission, Record};
 use crate::replica::ProposalId;
 use crate::replica::{

@@ -1,8 +1,8 @@
 //! What replicas log as a warning, and what they do not.
 
-use std::sync::mpsc::{channel, Sender};
+use std::sync::mpsc::{Sender, channel};
 
-use tracing::{span, Dispatch, Level};
+use tracing::{Dispatch, Level, span};
 
 use super::world::World;
 

@@ -1,7 +1,7 @@
 //! Witnesses: nodes 1 and 2 are servers, and node 3 is the witness.
 
 use super::leader_transfer::{live, machine_fails};
-use super::world::{learner, options_with, World};
+use super::world::{World, learner, options_with};
 use crate::log::LogAdmission;
 use crate::options::GroupOptions;
 use crate::replica::{ReplicaEvent, ReplicaOptions};

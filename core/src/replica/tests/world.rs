@@ -17,7 +17,7 @@ use crate::types::change::Change;
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
+use crate::types::ids::{FEATURE_LEVEL, Index, NodeId, RaftId, Term, Uuid};
 use crate::types::status::Role;
 
 /// Its first candidate is the first of up to seven initial members.
@@ -535,19 +535,15 @@ impl World {
                 n.replica.is_some() && n.options.incarnation == send.peer.incarnation
             });
             let succeeded = reached && stored.is_some();
-            if reached {
-                if let Some(stored) = stored {
-                    let peer = PeerIdentity {
-                        node_id,
-                        incarnation: self.node(node_id).options.incarnation,
-                    };
-                    let target = self.node_mut(send.peer.node_id);
-                    target.store.insert(send.snapshot, stored.clone());
-                    let snapshot = stored.received;
-                    let event =
-                        ReplicaEvent::SnapshotReceived { from, peer, term: send.term, snapshot };
-                    self.step(send.peer.node_id, event);
-                }
+            if reached && let Some(stored) = stored {
+                let peer =
+                    PeerIdentity { node_id, incarnation: self.node(node_id).options.incarnation };
+                let target = self.node_mut(send.peer.node_id);
+                target.store.insert(send.snapshot, stored.clone());
+                let snapshot = stored.received;
+                let event =
+                    ReplicaEvent::SnapshotReceived { from, peer, term: send.term, snapshot };
+                self.step(send.peer.node_id, event);
             }
             self.step(node_id, ReplicaEvent::SnapshotSent { to: send.to, succeeded });
         }

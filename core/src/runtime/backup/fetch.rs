@@ -6,11 +6,11 @@ use bytes::Bytes;
 
 use super::write::Backups;
 use crate::backup::{Archive, Backup, BackupManifest, RestorePoint};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
 use crate::replica::{
-    restored_snapshot_id, Fetch, Fetched, InitialState, MachineVersion, Replay, StoredKeys,
+    Fetch, Fetched, InitialState, MachineVersion, Replay, StoredKeys, restored_snapshot_id,
 };
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::supervisor::catch_panic;
@@ -18,7 +18,7 @@ use crate::security::BackupKey;
 use crate::snapshot::replay::{encode_entry, encode_start};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint, SnapshotSize};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, FEATURE_LEVEL_INCREMENTS};
+use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index};
 use crate::types::storage::Storage;
 
 /// The archives that the options of a group name. All calls block.
@@ -240,11 +240,11 @@ impl<'a> Archives<'a> {
             if offset >= state.snapshot.state_bytes() {
                 point.objects().read_block(state, block, &mut content)?;
                 keys.extend_from_slice(&content);
-            } else if let Some(builder) = builder.as_mut() {
-                if !builder.add(*block)? {
-                    point.objects().read_block(state, block, &mut content)?;
-                    builder.put(&block.hash, &content)?;
-                }
+            } else if let Some(builder) = builder.as_mut()
+                && !builder.add(*block)?
+            {
+                point.objects().read_block(state, block, &mut content)?;
+                builder.put(&block.hash, &content)?;
             }
             offset += u64::from(block.bytes);
             *copied_count += 1;

@@ -12,7 +12,7 @@ use crate::runtime::calls::inbox::{Inbox, LoopCommand, MachineAnswer};
 use crate::runtime::group_access::GroupAccess;
 use crate::runtime::machine::queue::{MachineQueue, QueuedWork};
 use crate::runtime::snapshots::save_failed;
-use crate::runtime::supervisor::{catch_panic, Lane, Supervisor};
+use crate::runtime::supervisor::{Lane, Supervisor, catch_panic};
 use crate::runtime::system::System;
 use crate::snapshot::writer::{BlockSink, BlockWriter};
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore, StatePoint};
@@ -103,7 +103,7 @@ impl Backups {
             // The group started from this backup, and has had no leader yet. A copy would list no
             // members, and could not be restored.
             Some(newest) if newest.point.membership.is_empty() => {
-                return call.finish(Err(no_state()))
+                return call.finish(Err(no_state()));
             }
             Some(_) => return self.copy_newest(call, id),
             None => {}
@@ -124,8 +124,7 @@ impl Backups {
         self.finish_on_thread(call, move |backups, call| {
             let mut reader = backups.store.open_newest(call.group().options.group_id)?;
             if reader.manifest().has_only_keys() {
-                let message =
-                    "the newest snapshot is that of a state on disk: try again after the \
+                let message = "the newest snapshot is that of a state on disk: try again after the \
                                next entry";
                 return Err(Error::rejected(Code::Busy, message));
             }

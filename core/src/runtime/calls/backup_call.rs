@@ -6,8 +6,8 @@ use super::closed;
 use super::completions::{Completions, Invocation};
 use super::group_handle::GroupHandle;
 use crate::backup::{
-    confirm, Archive, Backup, BackupBaseline, BackupChain, BackupOrigin, BackupWriter, ChainTip,
-    Extension,
+    Archive, Backup, BackupBaseline, BackupChain, BackupOrigin, BackupWriter, ChainTip, Extension,
+    confirm,
 };
 use crate::replica::AppliedLog;
 use crate::security::BackupKey;
@@ -94,8 +94,7 @@ impl BackupCall {
         let group_id = self.group.options.group_id;
         self.attempts += 1;
         if self.attempts > ATTEMPTS_MAX {
-            let message =
-                "other backups of the group, or removals, keep coming in between, or the \
+            let message = "other backups of the group, or removals, keep coming in between, or the \
                            archive does not list what it has stored: try again";
             return Err(Error::rejected(Code::Busy, message));
         }
@@ -189,11 +188,11 @@ impl BackupCall {
     fn complete(&mut self, result: Result<Backup>) {
         let Some(done) = self.done.take() else { return };
         // The schedule logs its own failures.
-        if let Err(error) = &result {
-            if !self.is_scheduled() {
-                let group = self.group.options.group_id;
-                tracing::warn!(group, %error, "a group was not backed up");
-            }
+        if let Err(error) = &result
+            && !self.is_scheduled()
+        {
+            let group = self.group.options.group_id;
+            tracing::warn!(group, %error, "a group was not backed up");
         }
         let group = self.group.clone();
         let archive = self.archive.take();

@@ -1,8 +1,8 @@
 //! The state that a group's handles share with the event loop: limits, status and event listener.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -18,11 +18,11 @@ use crate::diagnostics::overview::GroupOverview;
 use crate::machine::{MachineKind, ThreadPool};
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::replica::{HealthCondition, StatusIndexes, WantedRoom, FORMATION_INDEX};
+use crate::replica::{FORMATION_INDEX, HealthCondition, StatusIndexes, WantedRoom};
 use crate::runtime::memory::{MemoryAccount, MemoryBudget, MemoryRefusal, PendingBytes};
 use crate::runtime::system::System;
 use crate::security::BackupKey;
-use crate::types::charter::{generation_of, Charter, Generation};
+use crate::types::charter::{Charter, Generation, generation_of};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term, Uuid};
@@ -615,10 +615,8 @@ impl GroupHandle {
     /// removed replica is added again. A failure of a replica that keeps running is only reported.
     pub(crate) fn publish(&self, status: GroupStatus) {
         let stopped = status.role == Role::Stopped;
-        if stopped {
-            if let Some(error) = status.failure.as_ref() {
-                self.put_out_of_service(error.clone());
-            }
+        if stopped && let Some(error) = status.failure.as_ref() {
+            self.put_out_of_service(error.clone());
         }
         let mut published = self.published();
         let was_leading = published.leader_term();
@@ -667,7 +665,7 @@ impl GroupHandle {
         let GroupStatus { pending_proposals, pending_bytes, .. } = *shown;
         let status = GroupStatus { pending_proposals, pending_bytes, warning: None, ..status };
         self.out_of_service.load(Ordering::Acquire)
-            || postcard::to_allocvec(shown) == postcard::to_allocvec(&status)
+            || postcard::to_vec(shown) == postcard::to_vec(&status)
     }
 
     pub(crate) fn publish_condition(&self, condition: HealthCondition) {

@@ -11,14 +11,14 @@ use super::backup_call::BackupCall;
 use super::completions::Call;
 use super::group_handle::GroupHandle;
 use super::saving_state::SavingState;
-use super::{closed, DoneCallback, GroupKey};
+use super::{DoneCallback, GroupKey, closed};
 use crate::machine::{
     Machine, MachineKind, MachineResult, Opened, QueryHandler, RequestHandler, ThreadPool,
 };
 use crate::os::lock::Mutex;
 use crate::replica::{
-    AppliedLog, ChangeRequest, Fetched, Payload, Replica, ReplicaEvent, SnapshotTaken, StateHash,
-    StoredKeys, BLOCK_BYTES,
+    AppliedLog, BLOCK_BYTES, ChangeRequest, Fetched, Payload, Replica, ReplicaEvent, SnapshotTaken,
+    StateHash, StoredKeys,
 };
 use crate::runtime::system::Wake;
 use crate::snapshot::Audit;

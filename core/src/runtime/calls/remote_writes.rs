@@ -1,8 +1,8 @@
 //! The writes that a group has accepted from other processes. A stop waits for them, since their
 //! callers could not tell whether they were applied.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::types::error::{Code, Error, Result};
 

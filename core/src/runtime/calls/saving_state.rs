@@ -1,7 +1,7 @@
 //! A request to save the old state of an on-disk state machine before a snapshot arrives.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use crate::os::lock::Mutex;

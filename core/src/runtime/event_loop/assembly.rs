@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::disk::LogDisk;
 use super::EventLoop;
+use super::disk::LogDisk;
 use crate::directory::{DirectoryIdentity, Secret};
 use crate::options::NodeOptions;
 use crate::runtime::calls::inbox::Inbox;
-use crate::runtime::node::{self, GroupInventory, NodeHandle, FRAME_BYTES_MAX};
+use crate::runtime::node::{self, FRAME_BYTES_MAX, GroupInventory, NodeHandle};
 use crate::runtime::storage::NodeStorage;
 use crate::runtime::system::random::Random;
 use crate::runtime::system::{System, Wake};

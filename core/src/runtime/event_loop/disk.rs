@@ -4,14 +4,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::Observer;
 use super::groups::HostedGroup;
 use super::maintenance::MaintenanceRunner;
-use super::Observer;
 use crate::directory::{Mark, Presence};
 use crate::log::{Barrier, FinishedBarrier, Log, LogId, Lsn, Record};
 use crate::replica::Effects;
-use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::GroupKey;
+use crate::runtime::calls::completions::Call;
 use crate::runtime::node::NodeHandle;
 use crate::transport::Transport;
 use crate::types::error::{Code, Error, Result};

@@ -18,7 +18,7 @@ use super::{EventLoop, TurnOutcome};
 use crate::os::lock::Mutex;
 use crate::runtime::calls::inbox::Inbox;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::supervisor::{catch_panic, HANGS_AFTER};
+use crate::runtime::supervisor::{HANGS_AFTER, catch_panic};
 use crate::transport::SocketPoll;
 use crate::types::error::{Code, Error, Result};
 
@@ -219,10 +219,10 @@ impl LoopLock {
         if is_large {
             self.large_barrier.store(number, Ordering::SeqCst);
         }
-        if is_large || self.standby_parked.load(Ordering::SeqCst) {
-            if let Some(standby) = self.standby.get() {
-                standby.unpark();
-            }
+        if (is_large || self.standby_parked.load(Ordering::SeqCst))
+            && let Some(standby) = self.standby.get()
+        {
+            standby.unpark();
         }
     }
 

@@ -7,7 +7,7 @@ use crate::directory::Presence;
 use crate::log::{FinishedMaintenance, Log};
 use crate::os::lock::Mutex;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::supervisor::{catch_panic, Lane};
+use crate::runtime::supervisor::{Lane, catch_panic};
 use crate::types::error::{Error, Result};
 
 /// The journal is sealed once the node has written nothing for this long.

@@ -11,15 +11,15 @@ use super::groups::HostedGroup;
 use crate::log::{EntryReader, RecoveredGroup};
 use crate::machine::MachineKind;
 use crate::replica::{Replica, ReplicaOptions, SnapshotMeta};
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
-use crate::runtime::calls::inbox::{stopped, LoopCommand};
-use crate::runtime::calls::GroupKey;
+use crate::runtime::calls::inbox::{LoopCommand, stopped};
 use crate::runtime::node::NodeHandle;
-use crate::runtime::supervisor::{catch_panic, Lane};
+use crate::runtime::supervisor::{Lane, catch_panic};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, FEATURE_LEVEL};
+use crate::types::ids::{FEATURE_LEVEL, GroupId, Index};
 use crate::types::shortage::retry_delay;
 
 pub struct Openings {

@@ -1,16 +1,16 @@
 //! Reads entries for a lagging follower or state machine, on a background thread, since the disk
 //! may be slow.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft::eraftpb::Entry;
 
 use crate::log::{Log, LogId};
-use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::calls::GroupKey;
+use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::supervisor::{catch_panic, Lane};
+use crate::runtime::supervisor::{Lane, catch_panic};
 use crate::types::error::Result;
 use crate::types::ids::Index;
 

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::groups::Groups;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::ReplicaEvent;
 use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::supervisor::{catch_panic, Lane};
+use crate::runtime::supervisor::{Lane, catch_panic};
 use crate::snapshot::Audit;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};

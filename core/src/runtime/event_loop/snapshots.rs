@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::groups::{Groups, HostedGroup};
 use crate::replica::{Fetch, Fetched, InitialState, ReplicaEvent};
-use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::calls::GroupKey;
+use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::supervisor::Lane;
 use crate::types::error::Result;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::assembly::{make_event_loop, transport_options, LoopIo};
+use super::assembly::{LoopIo, make_event_loop, transport_options};
 use super::groups::HostedGroup;
 use super::shutdown::CountdownLatch;
 use super::{EventLoop, Observer, TurnOutcome};

@@ -14,17 +14,17 @@ use std::sync::Arc;
 
 use super::disk::LogDisk;
 use super::groups::{Groups, HostedGroup};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::replica::{
-    is_tombstone, tombstone, undeleted_state, with_deletion, with_undeleted_state, HeldGroup,
+    HeldGroup, is_tombstone, tombstone, undeleted_state, with_deletion, with_undeleted_state,
 };
-use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::calls::DoneCallback;
+use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::machine::lingering;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::supervisor::Lane;
-use crate::types::charter::{generation_of, Evicted, Generation, UndeletedState};
+use crate::types::charter::{Evicted, Generation, UndeletedState, generation_of};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::{Envelope, PeerIdentity};
@@ -309,9 +309,12 @@ impl StoppedGroups {
         let stopped = self.groups.get(&group_id);
         let held = stopped.map(|stopped| HeldGroup::of(&stopped.held)).transpose()?;
         match (self.deletions.get(&group_id), stopped.zip(held)) {
-            (Some(DeletionStage::Log(..) | DeletionStage::Snapshots(_) | DeletionStage::State(..)), _) => {
-                refuse(Code::Busy, "is being forgotten already")
-            }
+            (
+                Some(
+                    DeletionStage::Log(..) | DeletionStage::Snapshots(_) | DeletionStage::State(..),
+                ),
+                _,
+            ) => refuse(Code::Busy, "is being forgotten already"),
             (_, Some((stopped, _))) if stopped.is_being_read => {
                 refuse(Code::Busy, "is still being read for its last start: try again")
             }

@@ -4,15 +4,16 @@
 mod defects;
 mod restore_from;
 
-use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::Duration;
 
-use super::stepped::{Environment, SteppedNode};
 use super::TurnOutcome;
+use super::stepped::{Environment, SteppedNode};
+use crate::Bytes;
 use crate::api::group::Group;
 use crate::api::node::Node;
-use crate::directory::{claim, DirectoryClaim};
+use crate::directory::{DirectoryClaim, claim};
 use crate::disk::MemoryDisk;
 use crate::log::Barrier;
 use crate::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
@@ -24,7 +25,6 @@ use crate::transport::{TcpSockets, TransportOptions};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::message::Completion;
-use crate::Bytes;
 
 const ADDRESS: &str = "127.0.0.1:1";
 /// So that a small state has several blocks.

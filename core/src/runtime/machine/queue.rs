@@ -11,7 +11,7 @@
 //! run on threads of their own, and only a restore and the end of the state machine wait for them.
 
 use std::collections::VecDeque;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -19,20 +19,20 @@ use bytes::Bytes;
 
 use super::lingering::{self, StateId, StateOwner};
 use super::threads::MachineThreads;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::counters::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::{
-    call_program, Apply, Caller, MachineError, MachineKind, MachineResult, QueryHandler, Reply,
-    Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard, ThreadPool,
+    Apply, Caller, MachineError, MachineKind, MachineResult, QueryHandler, Reply, Request,
+    RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard, ThreadPool, call_program,
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::ReplicaEvent;
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{Inbox, LoopCommand, MachineAnswer, NewMachine};
 use crate::runtime::calls::query::PendingQuery;
-use crate::runtime::calls::GroupKey;
-use crate::runtime::supervisor::{catch_panic, LatestJob};
+use crate::runtime::supervisor::{LatestJob, catch_panic};
 use crate::runtime::system::System;
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::GroupId;
@@ -113,10 +113,10 @@ impl SnapshotSaver for Prepared {
         });
         let level = self.queue.group.upgrade().map(|group| group.status().feature_level);
         let writer = Box::new(Cancellable::new(writer, cancellation).with_feature_level(level));
-        if let Some(saver) = own.lock().saver.as_mut() {
-            if !cancellation.is_cancelled() {
-                saver.save(writer, of_program.cancelled_by(cancellation));
-            }
+        if let Some(saver) = own.lock().saver.as_mut()
+            && !cancellation.is_cancelled()
+        {
+            saver.save(writer, of_program.cancelled_by(cancellation));
         }
     }
 }

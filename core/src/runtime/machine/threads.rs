@@ -7,12 +7,12 @@
 //! that apply.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use super::queue::MachineQueue;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::machine::ThreadPool;
 use crate::os::lock::{Condvar, Mutex};
 use crate::os::process::SignalMask;

@@ -1,7 +1,7 @@
 //! The bytes of a group's pending calls, counted against its own limit and the node's budget.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::budget::MemoryBudget;
 use crate::machine::ThreadPool;

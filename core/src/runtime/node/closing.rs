@@ -3,8 +3,8 @@
 use std::thread::JoinHandle;
 
 use crate::os::lock::Mutex;
-use crate::runtime::calls::completions::Invocation;
 use crate::runtime::calls::DoneCallback;
+use crate::runtime::calls::completions::Invocation;
 use crate::types::error::Result;
 
 #[derive(Default)]

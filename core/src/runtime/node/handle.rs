@@ -1,8 +1,8 @@
 //! The state that a node's handles, event loop and other threads share.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
 use super::closing::Closing;
@@ -26,14 +26,14 @@ use crate::runtime::calls::events::EventDispatcher;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{Inbox, LoopCommand, NewMachine};
 use crate::runtime::calls::running_groups::RunningGroups;
-use crate::runtime::calls::{closed, DoneCallback};
+use crate::runtime::calls::{DoneCallback, closed};
 use crate::runtime::control::Control;
 use crate::runtime::handlers::Handlers;
 use crate::runtime::machine::lingering::{self, StateId, StateOwner};
 use crate::runtime::machine::threads::MachineThreads;
 use crate::runtime::memory::MemoryBudget;
-use crate::runtime::snapshots::program_storage::ProgramStorage;
 use crate::runtime::snapshots::MachineSnapshots;
+use crate::runtime::snapshots::program_storage::ProgramStorage;
 use crate::runtime::supervisor::{Lane, Supervisor};
 use crate::runtime::system::System;
 use crate::runtime::timers::Timers;
@@ -667,8 +667,7 @@ impl NodeHandle {
 
     pub(crate) fn set_credentials(&self, credentials: &Credentials) -> Result<()> {
         let Some(security) = &self.config.security else {
-            let message =
-                "this node has plain connections, and cannot change that while it runs: open \
+            let message = "this node has plain connections, and cannot change that while it runs: open \
                            it with `cluster_key` or `certificate`";
             return Err(Error::rejected(Code::InvalidArgument, message));
         };

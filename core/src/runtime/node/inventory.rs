@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::log::RecoveredGroup;
 use crate::os::lock::Mutex;
-use crate::replica::{is_tombstone, undeleted_state, HeldGroup};
+use crate::replica::{HeldGroup, is_tombstone, undeleted_state};
 use crate::runtime::calls::group_handle::GroupHandle;
-use crate::types::charter::{Generation, Lineage, UndeletedState, DELETE_BY_HAND};
+use crate::types::charter::{DELETE_BY_HAND, Generation, Lineage, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 

@@ -7,5 +7,5 @@ mod inventory;
 mod monitor;
 
 pub(crate) use handle::NodeHandle;
-pub(super) use handle::{NodeParts, FRAME_BYTES_MAX};
+pub(super) use handle::{FRAME_BYTES_MAX, NodeParts};
 pub(super) use inventory::GroupInventory;

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use super::saves::save;
-use super::{prepare, save_failed, MachineSnapshots};
+use super::{MachineSnapshots, prepare, save_failed};
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved, SnapshotWriter};
 use crate::replica::StateHash;

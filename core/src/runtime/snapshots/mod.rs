@@ -4,12 +4,12 @@
 //! `apply`. Slow work that may do so moves to a background thread. The state machine gets its next
 //! request as soon as the program has answered.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::calls::inbox::MachineAnswer;
-use super::machine::queue::{describe, MachineQueue};
-use super::supervisor::{Lane, Supervisor, POLL_INTERVAL};
+use super::machine::queue::{MachineQueue, describe};
+use super::supervisor::{Lane, POLL_INTERVAL, Supervisor};
 use super::system::{Signal, System};
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
 use crate::os::lock::Mutex;

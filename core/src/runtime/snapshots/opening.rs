@@ -8,10 +8,10 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use super::restore::RestoreSource;
-use super::{MachineSnapshots, DELETION};
-use crate::deliberate::{is_on, Bug};
+use super::{DELETION, MachineSnapshots};
+use crate::deliberate::{Bug, is_on};
 use crate::runtime::machine::queue::MachineQueue;
-use crate::runtime::supervisor::{catch_panic, Lane};
+use crate::runtime::supervisor::{Lane, catch_panic};
 use crate::types::shortage::retry_delay;
 
 /// Failed listings and deletions are repeated at least this often. An idle group takes no new

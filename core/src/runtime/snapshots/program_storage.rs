@@ -4,17 +4,17 @@
 //! keep running, but its result is ignored. A hanging storage therefore prevents snapshots, but
 //! blocks no other thread for long.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::directory::DirectoryIdentity;
 use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
 use crate::os::memory::Buffer;
-use crate::runtime::supervisor::{Job, Lane, Supervisor, POLL_INTERVAL, STORAGE_CALLS_MAX};
+use crate::runtime::supervisor::{Job, Lane, POLL_INTERVAL, STORAGE_CALLS_MAX, Supervisor};
 use crate::types::error::{Code, Error, Result};
-use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
+use crate::types::storage::{OBJECT_BYTES_MAX, Storage};
 
 /// How long the library waits for a call.
 const WAIT_MAX: Duration = Duration::from_secs(30);

@@ -2,8 +2,8 @@
 
 use std::io::{self, Read};
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::MachineSnapshots;
@@ -13,10 +13,10 @@ use crate::machine::{
 };
 use crate::replica::StoredKeys;
 use crate::runtime::calls::inbox::MachineAnswer;
-use crate::runtime::machine::queue::{describe, MachineQueue, QueuedWork};
+use crate::runtime::machine::queue::{MachineQueue, QueuedWork, describe};
 use crate::runtime::supervisor::{Job, JobGuard, Lane, POLL_INTERVAL};
-use crate::snapshot::replay::{read_start, ReplayReader};
 use crate::snapshot::BlockReader;
+use crate::snapshot::replay::{ReplayReader, read_start};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
 use crate::types::shortage::retry_delay;

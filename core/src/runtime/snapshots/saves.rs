@@ -2,7 +2,7 @@
 //! writes show that it does not.
 
 use std::io::{self, Write};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::save_failed;
 use crate::machine::lent::save_to;
@@ -61,7 +61,7 @@ impl<W: SnapshotWriter> SnapshotWriter for WatchedWriter<W> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::supervisor::{tests::supervisor, Lane, HANGS_AFTER};
+    use super::super::super::supervisor::{HANGS_AFTER, Lane, tests::supervisor};
     use super::*;
 
     #[test]

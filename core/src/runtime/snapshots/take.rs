@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::saves::{save, WatchedWriter};
-use super::{prepare, save_failed, MachineSnapshots, DELETION};
+use super::saves::{WatchedWriter, save};
+use super::{DELETION, MachineSnapshots, prepare, save_failed};
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved};
 use crate::replica::SnapshotTaken;
 use crate::runtime::calls::inbox::MachineAnswer;
-use crate::runtime::machine::queue::{describe, MachineQueue};
+use crate::runtime::machine::queue::{MachineQueue, describe};
 use crate::runtime::supervisor::Lane;
 use crate::snapshot::{Manifest, SnapshotPoint, SnapshotStore, StatePoint, StoreWriter};
 use crate::types::error::{Code, Error, Result};

@@ -1,8 +1,8 @@
 //! One row of the supervisor's table.
 
 use std::borrow::Cow;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::lane::Lane;
@@ -142,11 +142,7 @@ impl Job {
     pub(super) fn idle_at(&self, now: Instant) -> Duration {
         let own = self.0.progress.idle(now);
         let of_lane = self.0.lane_progress.idle(now);
-        if self.is_queued() || self.lane() == Lane::Restore {
-            own.min(of_lane)
-        } else {
-            own
-        }
+        if self.is_queued() || self.lane() == Lane::Restore { own.min(of_lane) } else { own }
     }
 
     /// Sets for how long it may make no progress, in place of [`HANGS_AFTER`].

@@ -7,18 +7,18 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use crossbeam::channel::{unbounded, Receiver, Sender};
+use crossbeam::channel::{Receiver, Sender, unbounded};
 
 use super::system::System;
 use crate::os::lock::Mutex;
 pub(super) use crate::types::cancellation::POLL_INTERVAL;
 use crate::types::error::{Code, Error, Result};
-use job::LastProgress;
 pub(super) use job::HANGS_AFTER;
+use job::LastProgress;
 pub(crate) use job::{Job, LatestJob};
 pub(crate) use lane::Lane;
 pub(super) use lane::{SCHEDULED_JOBS_MAX, STORAGE_CALLS_MAX};

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::directory::Secret;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;

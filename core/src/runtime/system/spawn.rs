@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::thread::{Builder, JoinHandle};
 
 use crate::diagnostics::logging::{log_origin, with_log_origin};
-use crate::os::process::{keep_loaded, with_signals_blocked, SignalMask};
+use crate::os::process::{SignalMask, keep_loaded, with_signals_blocked};
 use crate::types::error::{Error, Result};
 
 thread_local! {

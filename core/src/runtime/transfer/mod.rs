@@ -43,6 +43,6 @@ mod send;
 mod slots;
 
 pub use rate_limit::RateLimit;
-pub use registry::{TransferRegistry, TRANSFER_SILENCE_MIN};
+pub use registry::{TRANSFER_SILENCE_MIN, TransferRegistry};
 pub use reuse::begin_save;
 pub use scheduler::TransferScheduler;

@@ -11,7 +11,7 @@ use crate::runtime::calls::events::EventDispatcher;
 use crate::runtime::calls::group_handle::{GroupHandle, TransferredBytes};
 use crate::runtime::supervisor::Job;
 use crate::runtime::system::System;
-use crate::snapshot::{broken, Begin, Pace, TransferLink};
+use crate::snapshot::{Begin, Pace, TransferLink, broken};
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::message::PeerIdentity;

@@ -12,7 +12,7 @@ use crate::runtime::calls::closed;
 use crate::runtime::calls::group_handle::{GroupHandle, TransferredBytes};
 use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::supervisor::{Job, POLL_INTERVAL};
-use crate::snapshot::{receive_snapshot, Begin, FramedStream, Manifest, Pace, SnapshotPoint};
+use crate::snapshot::{Begin, FramedStream, Manifest, Pace, SnapshotPoint, receive_snapshot};
 use crate::types::charter::admits;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::NodeId;

@@ -12,11 +12,11 @@ use crate::disk::Disk;
 use crate::os;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::events::EventDispatcher;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::Inbox;
 use crate::runtime::calls::running_groups::RunningGroups;
-use crate::runtime::calls::GroupKey;
 use crate::runtime::supervisor::Supervisor;
 use crate::runtime::system::System;
 use crate::snapshot::{Begin, FramedStream, SnapshotStore, TransferLink};
@@ -88,10 +88,10 @@ impl TransferRegistry {
                 progress.cancel("the group has stopped");
             } else if progress.hangs() {
                 progress.cancel("the state machine or the snapshot storage hangs");
-            } else if progress.direction() == Direction::In {
-                if let Err(error) = check_usable(self.node_id, group, progress.peer(), begin) {
-                    progress.cancel(error.message);
-                }
+            } else if progress.direction() == Direction::In
+                && let Err(error) = check_usable(self.node_id, group, progress.peer(), begin)
+            {
+                progress.cancel(error.message);
             }
         }
     }

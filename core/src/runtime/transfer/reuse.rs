@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use super::registry::TransferRegistry;
 use crate::machine::{MachineKind, SnapshotWriter};
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::calls::saving_state::SavingState;
-use crate::runtime::calls::GroupKey;
 use crate::runtime::group_access::GroupAccess;
 use crate::runtime::machine::queue::{MachineQueue, QueuedWork};
 use crate::runtime::snapshots::prepare;
 use crate::runtime::snapshots::saves::save;
 use crate::runtime::snapshots::take::sync;
 use crate::runtime::supervisor::{Lane, POLL_INTERVAL};
-use crate::snapshot::{io_error, StatePoint, StoreWriter};
+use crate::snapshot::{StatePoint, StoreWriter, io_error};
 use crate::types::error::Result;
 
 /// Asks an on-disk state machine to save its state to the snapshot store, or joins the save that is

@@ -1,19 +1,19 @@
 //! Sends snapshots to peers.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::progress::{Direction, TransferProgress, TransferStage};
 use super::registry::TransferRegistry;
 use crate::replica::SendSnapshot;
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::group_handle::TransferredBytes;
 use crate::runtime::calls::inbox::{LoopCommand, MachineAnswer};
-use crate::runtime::calls::GroupKey;
 use crate::runtime::dial::dial;
 use crate::runtime::machine::queue::MachineQueue;
 use crate::runtime::snapshots::prepare;
-use crate::runtime::supervisor::{catch_panic, Job, Lane};
-use crate::snapshot::{send_snapshot, Begin, Pace, SnapshotPoint, SnapshotSource, StatePoint};
+use crate::runtime::supervisor::{Job, Lane, catch_panic};
+use crate::snapshot::{Begin, Pace, SnapshotPoint, SnapshotSource, StatePoint, send_snapshot};
 use crate::transport::DialRequest;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, RaftId, Uuid};

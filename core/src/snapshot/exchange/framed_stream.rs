@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::link::{lost, LinkSocket, TransferLink, PING_INTERVAL};
+use super::link::{LinkSocket, PING_INTERVAL, TransferLink, lost};
 use crate::os::memory::Buffer;
 use crate::types::cancellation::POLL_INTERVAL;
 use crate::types::error::{Code, Error, Result};

@@ -9,12 +9,12 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::os::stream::{is_transient, Stream};
+use crate::os::stream::{Stream, is_transient};
 use crate::types::error::{Code, Error, Result};
-use crate::wire::frame::{encode, HEADER_BYTES};
 use crate::wire::FrameKind;
+use crate::wire::frame::{HEADER_BYTES, encode};
 
 /// How long an end sends nothing before it pings.
 pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);

@@ -6,13 +6,13 @@ use prost::Message as _;
 use super::chunks::{Chunk, ChunkBits};
 use super::framed_stream::broken;
 use crate::diagnostics::printable::printable;
-use crate::snapshot::block::{Block, BLOCK_BYTES_MAX, CHUNK_BYTES};
+use crate::snapshot::block::{BLOCK_BYTES_MAX, Block, CHUNK_BYTES};
 use crate::snapshot::manifest::{
-    decode_blocks, encode_blocks, SnapshotPoint, BLOCKS_MAX, MEMBERSHIP_BYTES_MAX,
+    BLOCKS_MAX, MEMBERSHIP_BYTES_MAX, SnapshotPoint, decode_blocks, encode_blocks,
 };
 use crate::snapshot::room::SnapshotSize;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{NUMBER_LIMIT, RaftId, Term, Uuid};
 
 /// The maximum length in bytes of any message except Data, Chunks and Size.
 pub(super) const CONTROL_BYTES_MAX: usize = MEMBERSHIP_BYTES_MAX + 256;

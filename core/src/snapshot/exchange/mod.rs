@@ -33,6 +33,6 @@ mod tests;
 pub(crate) use framed_stream::broken;
 pub use framed_stream::{FramedStream, Pace, Unlimited};
 pub use link::TransferLink;
-pub use message::{watch, Begin, ObservedMessage};
+pub use message::{Begin, ObservedMessage, watch};
 pub use receiver::receive_snapshot;
-pub use sender::{send_snapshot, SnapshotSource};
+pub use sender::{SnapshotSource, send_snapshot};

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use super::base::{DeltaBase, Recipe};
 use super::chunks::{Chunk, ChunkBits};
-use super::framed_stream::{broken, FramedStream};
+use super::framed_stream::{FramedStream, broken};
 use super::message::{
-    Accept, Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX,
-    OFFER_BLOCKS_MAX,
+    Accept, Begin, BlocksDigest, CONTROL_BYTES_MAX, DATA_BYTES_MAX, OFFER_BLOCKS_MAX,
+    TransferMessage, Want,
 };
 use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
 use crate::snapshot::block::Block;
-use crate::snapshot::builder::{not_stored, SnapshotBuilder};
+use crate::snapshot::builder::{SnapshotBuilder, not_stored};
 use crate::snapshot::compression::decompress;
 use crate::snapshot::manifest::Manifest;
 use crate::snapshot::store::SnapshotStore;
@@ -148,11 +148,11 @@ impl<P: FnMut(u64)> SnapshotReceiver<P> {
                 }
                 TransferMessage::Data { number, content } => self.take_block(number, content)?,
                 TransferMessage::End { stream_bytes, digest } => {
-                    return self.end(stream_bytes, digest)
+                    return self.end(stream_bytes, digest);
                 }
                 // This node would take the peer's shortage for its own.
                 TransferMessage::Refused(reason) if reason.code == Code::ResourceExhausted => {
-                    return Err(Error { code: Code::SaveFailed, ..reason })
+                    return Err(Error { code: Code::SaveFailed, ..reason });
                 }
                 TransferMessage::Refused(reason) => return Err(reason),
                 _ => return Err(broken("the peer sent a message that only a receiver may send")),

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use super::chunks::{self, Chunk, ChunkBits};
-use super::framed_stream::{broken, FramedStream};
+use super::framed_stream::{FramedStream, broken};
 use super::message::{
-    Accept, Begin, BlocksDigest, TransferMessage, Want, CONTROL_BYTES_MAX, OFFER_BLOCKS_MAX,
+    Accept, Begin, BlocksDigest, CONTROL_BYTES_MAX, OFFER_BLOCKS_MAX, TransferMessage, Want,
 };
-use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
+use crate::machine::lent::save_to;
 use crate::os::memory::Buffer;
 use crate::snapshot::block::{Block, BlockSizes};
 use crate::snapshot::block_reader::BlockReader;

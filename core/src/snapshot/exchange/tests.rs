@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -18,9 +18,9 @@ use crate::disk::{Disk, MemoryDisk};
 use crate::machine::{MachineError, MachineResult, PreparedSnapshot, SnapshotWriter};
 use crate::os::stream::Stream;
 use crate::replica::{ConfiguredRole, MemberRecord, Membership};
+use crate::snapshot::FileSetDisk;
 use crate::snapshot::compression::compress;
 use crate::snapshot::writer::BlockSink;
-use crate::snapshot::FileSetDisk;
 use crate::snapshot::{
     self, Block, BlockSizes, DirectoryStorage, FramedStream, Manifest, Pace, SnapshotPoint,
     SnapshotSource, SnapshotStore, TransferLink, Unlimited,

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use super::block::Block;
 use super::manifest::Manifest;
 use super::store::parse_group_id;
-use crate::disk::{is_missing, Disk, File, OpenMode};
+use crate::disk::{Disk, File, OpenMode, is_missing};
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Uuid};
@@ -24,7 +24,7 @@ mod table;
 mod writer;
 
 pub(super) use table::{FileSetTable, FileSetUse};
-pub(super) use writer::{placed_bytes, FileSetWriter};
+pub(super) use writer::{FileSetWriter, placed_bytes};
 
 /// The folder of all file sets in the snapshot directory.
 pub(super) const FILES: &str = "files";

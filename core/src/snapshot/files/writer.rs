@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{
-    file_name, folder_of, remainder_name, FileSet, FileSetDisk, FileSetUse, PlacedFile, FILES_MAX,
+    FILES_MAX, FileSet, FileSetDisk, FileSetUse, PlacedFile, file_name, folder_of, remainder_name,
 };
-use crate::disk::{is_missing, File, OpenMode};
+use crate::disk::{File, OpenMode, is_missing};
 use crate::machine::folder::{FolderScanner, ScannedFile};
 use crate::os::memory::Buffer;
 use crate::snapshot::block::Block;
-use crate::snapshot::directory_storage::{check_space, UNSYNCED_BYTES_MAX, UNSYNCED_FILES_MAX};
+use crate::snapshot::directory_storage::{UNSYNCED_BYTES_MAX, UNSYNCED_FILES_MAX, check_space};
 use crate::types::error::Result;
 use crate::types::ids::GroupId;
 

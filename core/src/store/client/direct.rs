@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::errors::closed;
-use super::{decode_write, StoreClient};
+use super::{StoreClient, decode_write};
 use crate::os::lock::Mutex;
-use crate::store::request::{content, StoreAnswer, StoreRequest, WriteKind};
-use crate::store::waiting::{detach, Deadline};
+use crate::store::request::{StoreAnswer, StoreRequest, WriteKind, content};
+use crate::store::waiting::{Deadline, detach};
 use crate::store::{Command, Response, Txn, TxnResult};
 use crate::{Bytes, Completer, Error, Result};
 

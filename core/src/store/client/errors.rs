@@ -7,8 +7,7 @@ pub(in crate::store) fn closed() -> Error {
 }
 
 pub(super) fn history_ended(code: Code) -> Error {
-    let message =
-        "the store was restored, recovered, emptied or rolled back, so what this process \
+    let message = "the store was restored, recovered, emptied or rolled back, so what this process \
                    has read may be gone: read the current state, and continue from its revision";
     Error::rejected(code, message)
 }

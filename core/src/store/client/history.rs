@@ -3,8 +3,8 @@
 //! It has no choice of members, so it follows the directory. Whenever another process runs the
 //! node, it asks whether that continues the same history.
 
-use crate::store::request::{StoreAnswer, StoreRequest};
 use crate::store::Revision;
+use crate::store::request::{StoreAnswer, StoreRequest};
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct SeenHistory {

@@ -29,11 +29,11 @@ use self::renewals::Renewals;
 use self::route::{Backend, StoreRoute};
 use super::command::{encoded_bytes, unexpected_answer};
 use super::member::StoreMember;
-use super::request::{content, Freshness, StoreAnswer, StoreRequest, WriteKind};
-use super::waiting::{detach, unless, Deadline, Latch};
+use super::request::{Freshness, StoreAnswer, StoreRequest, WriteKind, content};
+use super::waiting::{Deadline, Latch, detach, unless};
 use super::{Changes, Command, Cursor, EventPage, KeyRange, Page, Query, Response, Revision};
 use super::{StoreStatus, Txn, TxnResult};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
 use crate::{Code, Error, Group, Node, Outcome, Result, Scheduler};
 

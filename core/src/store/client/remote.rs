@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::route::Backend;
 use super::StoreClient;
-use crate::store::request::{handler_name, StoreRequest};
+use super::route::Backend;
+use crate::store::request::{StoreRequest, handler_name};
 use crate::store::waiting::detach;
 use crate::{CallLimits, Endpoints, GroupId, GroupOptions, Result, Router, Scheduler};
 

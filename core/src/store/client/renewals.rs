@@ -8,8 +8,8 @@ use futures_channel::oneshot;
 use super::errors::closed;
 use super::{RetryBackoff, StoreClient};
 use crate::os::lock::Mutex;
-use crate::store::request::{content, StoreAnswer, StoreRequest, WriteKind, RENEWALS_MAX};
-use crate::store::waiting::{detach, Deadline};
+use crate::store::request::{RENEWALS_MAX, StoreAnswer, StoreRequest, WriteKind, content};
+use crate::store::waiting::{Deadline, detach};
 use crate::store::{Command, LeaseId, Response};
 use crate::{Code, Error, Result};
 

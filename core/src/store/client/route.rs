@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::errors::{closed, history_ended};
 use super::history::SeenHistory;
 use crate::os::lock::Mutex;
-use crate::store::command::{decode, encode, unexpected_answer, Command};
+use crate::store::command::{Command, decode, encode, unexpected_answer};
 use crate::store::member::StoreMember;
 use crate::store::request::{StoreAnswer, StoreRequest};
 use crate::store::waiting::Deadline;
@@ -165,10 +165,10 @@ impl Backend {
 
 /// A member of 1.0.0-rc.1 takes a newer command for an invalid one, and cannot say more.
 fn with_version(request: &StoreRequest, mut error: Error) -> Error {
-    if let (StoreRequest::Write { command, .. }, Code::InvalidArgument) = (request, error.code) {
-        if let Ok(Err(newer)) = Command::decode(command).map(|command| command.in_version(0)) {
-            error.message += &format!(". During an upgrade, this means that {}", newer.message);
-        }
+    if let (StoreRequest::Write { command, .. }, Code::InvalidArgument) = (request, error.code)
+        && let Ok(Err(newer)) = Command::decode(command).map(|command| command.in_version(0))
+    {
+        error.message += &format!(". During an upgrade, this means that {}", newer.message);
     }
     error
 }

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::route::{call, Backend};
+use super::route::{Backend, call};
 use super::{Closer, RetryBackoff, StoreClient};
-use crate::store::member::{disk_of, StoreMachine, StoreMember};
-use crate::store::request::{content, handler_name, MemberIdentity, StoreAnswer, StoreRequest};
-use crate::store::waiting::{detach, unless, Latch};
+use crate::store::member::{StoreMachine, StoreMember, disk_of};
+use crate::store::request::{MemberIdentity, StoreAnswer, StoreRequest, content, handler_name};
+use crate::store::waiting::{Latch, detach, unless};
 use crate::store::{absolute, invalid};
 use crate::{
     CallLimits, Code, ControlClient, Error, GroupId, GroupOptions, Node, NodeOptions, Result,
@@ -222,10 +222,11 @@ impl SharedDirectory {
 fn run(options: &NodeOptions, group: &GroupOptions) -> Result<Arc<StoreMember>> {
     let node = Node::open(options.clone())?;
     let mut group = group.clone();
-    if let [only] = &mut group.initial_members[..] {
-        if only.node_id == options.node_id && only.address.ends_with(":0") {
-            only.address = node.status()?.address;
-        }
+    if let [only] = &mut group.initial_members[..]
+        && only.node_id == options.node_id
+        && only.address.ends_with(":0")
+    {
+        only.address = node.status()?.address;
     }
     let disk = disk_of(&group)?;
     let member = StoreMember::start(&node, group, disk, true, StoreMachine::into_machine)?;

@@ -136,11 +136,7 @@ impl CallAdmission {
     }
 
     fn queue_of(&self, bytes: u64) -> &Arc<AdmissionQueue> {
-        if bytes <= SMALL_BYTES_MAX {
-            &self.small
-        } else {
-            &self.large
-        }
+        if bytes <= SMALL_BYTES_MAX { &self.small } else { &self.large }
     }
 }
 

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::machine::LeaseChanges;
-use crate::store::state::{Grant, ReplicatedClock};
-use crate::store::LeaseId;
 use crate::Index;
+use crate::store::LeaseId;
+use crate::store::state::{Grant, ReplicatedClock};
 
 /// A timeline has about this many samples within its window.
 const SAMPLES: u32 = 64;

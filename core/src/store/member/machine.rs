@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_channel::oneshot;
 
 use super::watchers::Watchers;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::machine::{
     AppliedEntry, ConcurrentStateMachine, MachineError, MachineResult, OnDiskStateMachine,
     PreparedSnapshot, SnapshotReader, SnapshotWriter,
@@ -178,11 +178,7 @@ impl AppliedStore {
 impl StoreMachine {
     /// The state machine of the kind that its options ask for.
     pub(in crate::store) fn into_machine(self) -> Machine {
-        if self.file.is_some() {
-            Machine::on_disk(self)
-        } else {
-            Machine::concurrent(self)
-        }
+        if self.file.is_some() { Machine::on_disk(self) } else { Machine::concurrent(self) }
     }
 
     fn apply_step(&self, entries: &[AppliedEntry], mut emit: impl FnMut(Bytes)) -> Result<()> {
@@ -302,8 +298,7 @@ impl OnDiskStateMachine for StoreMachine {
 
 fn keep_if_room(result: Bytes, room: &mut usize) -> Bytes {
     if result.len() > SHORT_RESULT_BYTES_MAX.max(*room) {
-        let message =
-            "the transaction was applied, but its result was discarded: the transactions \
+        let message = "the transaction was applied, but its result was discarded: the transactions \
                        in flight read too much at once";
         return Response::encode(Err(Error::unknown(Code::Busy, message)));
     }

@@ -6,11 +6,11 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::expiry::Timeline;
 use super::StoreMember;
-use crate::deliberate::{is_on, Bug};
+use super::expiry::Timeline;
+use crate::deliberate::{Bug, is_on};
 use crate::store::state::StateSummary;
-use crate::store::waiting::{unless, Deadline};
+use crate::store::waiting::{Deadline, unless};
 use crate::store::{Command, Revision, StoreStatus};
 use crate::{Code, Error, InFlight, Index, Role, Term};
 

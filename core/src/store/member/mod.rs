@@ -22,19 +22,19 @@ use futures_channel::oneshot;
 
 pub use self::machine::{StoreMachine, StoreSnapshot};
 pub(super) use self::start::disk_of;
-pub(crate) use self::start::{delete_file, NewMember};
+pub(crate) use self::start::{NewMember, delete_file};
 
 use self::admission::{CallAdmission, Permit};
 use self::expiry::LeaseDeadlines;
 use self::machine::AppliedStore;
 use super::command::{decode, encode, unexpected_answer};
 use super::request::{
-    handler_name, Freshness, MemberIdentity, StoreAnswer, StoreRequest, WriteKind,
+    Freshness, MemberIdentity, StoreAnswer, StoreRequest, WriteKind, handler_name,
 };
 use super::state::{StateSummary, StoreState};
-use super::waiting::{unless, Deadline, Latch};
-use super::{without_effect, Command, LeaseId, LeaseInfo, Page, Query, Response};
-use crate::deliberate::{is_on, Bug};
+use super::waiting::{Deadline, Latch, unless};
+use super::{Command, LeaseId, LeaseInfo, Page, Query, Response, without_effect};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
 use crate::{
     Bytes, ClientRole, Code, Completion, Error, Group, GroupStatus, Index, Node, Outcome, Pending,

@@ -11,8 +11,8 @@ use std::cmp::Ordering;
 use std::hash::{BuildHasher, RandomState};
 use std::mem::take;
 
-use crate::store::KeyRange;
 use crate::Bytes;
+use crate::store::KeyRange;
 
 pub(super) struct RangeTree<T>(Option<Box<TreeNode<T>>>);
 

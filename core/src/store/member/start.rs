@@ -12,7 +12,7 @@ use crate::disk::{Disk, FileSystem};
 use crate::os::lock::Mutex;
 use crate::store::command::MACHINE_VERSION;
 use crate::store::state::StoreFile;
-use crate::store::waiting::{detach, Latch};
+use crate::store::waiting::{Latch, detach};
 use crate::store::{absolute, invalid};
 use crate::{Group, GroupOptions, Machine, Node, Result, Scheduler};
 

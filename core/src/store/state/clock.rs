@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::deliberate::{is_on, Bug};
-use crate::store::Revision;
 use crate::Index;
+use crate::deliberate::{Bug, is_on};
+use crate::store::Revision;
 
 /// A tick is forgotten if that lowers no age by more than this fraction. So a few hundred remain.
 const PRECISION: u64 = 8;

@@ -10,13 +10,13 @@ use std::sync::{Arc, Weak};
 use serde::{Deserialize, Serialize};
 
 use super::disk::Tables;
-use super::history::{check_retained, HistoryRead, KeyChange};
+use super::history::{HistoryRead, KeyChange, check_retained};
 use super::map::{KeyBounds, Records, StoreMap, Sweep};
 use super::memory::{HistoryView, MemoryMap};
 use super::record::{KeyRecord, RecordHeader};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
-use crate::store::{copied, Cursor, EventPage, KeyRange, LeaseId, Page, Query, Revision};
+use crate::store::{Cursor, EventPage, KeyRange, LeaseId, Page, Query, Revision, copied};
 use crate::{Bytes, Code, Error, Result};
 
 /// Work on any number of keys holds this many in memory at a time.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::store::LeaseId;
 use crate::{Code, Error, Index};
 

@@ -157,9 +157,5 @@ pub(super) fn directed<I: DoubleEndedIterator>(
 
 /// Whether `key` is read before `other`.
 pub(super) fn precedes(key: &[u8], other: &[u8], is_reverse: bool) -> bool {
-    if is_reverse {
-        key > other
-    } else {
-        key < other
-    }
+    if is_reverse { key > other } else { key < other }
 }

@@ -25,18 +25,18 @@ pub(crate) use self::disk::StoreFile;
 pub(super) use self::disk::UnsyncedCommit;
 pub(super) use self::history::HistoryRead;
 pub(super) use self::keyspace::Scan;
-pub(super) use self::leases::{lease_ended, Grant};
+pub(super) use self::leases::{Grant, lease_ended};
 pub(super) use self::memory::HistoryView;
 pub(super) use self::snapshot::StateSnapshot;
 pub(super) use self::transaction::TxnRead;
 
-use self::idempotency::{digest, IdempotencyTable, TxnReceipt};
+use self::idempotency::{IdempotencyTable, TxnReceipt, digest};
 use self::keyspace::Keyspace;
-use self::leases::{LeasePurpose, Leases, LEASE_BYTES};
+use self::leases::{LEASE_BYTES, LeasePurpose, Leases};
 use self::map::StoreMap;
 use super::command::encode;
-use super::{invalid, quoted, Command, LeaseId, Limits, Response, Revision, StoreStatus, Txn};
-use crate::deliberate::{is_on, Bug};
+use super::{Command, LeaseId, Limits, Response, Revision, StoreStatus, Txn, invalid, quoted};
+use crate::deliberate::{Bug, is_on};
 use crate::machine::AppliedEntry;
 use crate::{Bytes, Code, Error, Index, ProblemKind, Result};
 
@@ -308,16 +308,17 @@ impl StoreState {
                  is renewed while it is held, or raise `lock_ttl_ms_max`"
             )));
         }
-        if let Some(barrier) = self.leases.get(self.lock_barrier) {
-            if is_lock && !is_on(Bug::GrantLocksRightAfterARestore) {
-                let message = format!(
-                    "the group was restored, recovered or started empty, and a holder from before \
+        if let Some(barrier) = self.leases.get(self.lock_barrier)
+            && is_lock
+            && !is_on(Bug::GrantLocksRightAfterARestore)
+        {
+            let message = format!(
+                "the group was restored, recovered or started empty, and a holder from before \
                      may still count its lock as valid: no lock is granted until {} ms have passed \
                      since then, or lease {} is revoked",
-                    barrier.ttl_ms, self.lock_barrier
-                );
-                return Err(Error::rejected(Code::Busy, message));
-            }
+                barrier.ttl_ms, self.lock_barrier
+            );
+            return Err(Error::rejected(Code::Busy, message));
         }
         let used_bytes = self.used_bytes();
         if used_bytes + LEASE_BYTES > self.limits.quota_bytes {

@@ -2,9 +2,9 @@
 
 use triomphe::ThinArc;
 
+use crate::Bytes;
 use crate::os::slabs::SlabSlot;
 use crate::store::{Cursor, Item, LeaseId, Revision};
-use crate::Bytes;
 
 // The header, little-endian. The key and the value follow it. Snapshots have the same bytes.
 const CREATE_REVISION: usize = 0;

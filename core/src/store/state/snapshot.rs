@@ -11,18 +11,18 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::StoreState;
 use super::clock::{ClockSample, ReplicatedClock};
 use super::idempotency::{IdempotencyTable, TxnReceipt, TxnReceipts};
 use super::keyspace::{Keyspace, RevisionPin};
 use super::leases::{Grant, Leases};
 use super::map::StoreMap;
 use super::record::{Allocation, KeyRecord};
-use super::StoreState;
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::os::lock::RwLock;
 use crate::store::command::{decode, encode};
 use crate::store::status::operations_max;
-use crate::store::{LeaseId, Limits, Revision, KEY_BYTES_MAX, RESULT_BYTES_MAX};
+use crate::store::{KEY_BYTES_MAX, LeaseId, Limits, RESULT_BYTES_MAX, Revision};
 use crate::{Code, Error, Index, Result};
 
 const MAGIC: &[u8; 16] = b"libraft store 1\n";

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::*;
+use crate::Outcome;
 use crate::disk::MemoryDisk;
 use crate::os::lock::RwLock;
 use crate::store::command::MACHINE_VERSION;
 use crate::store::{Compare, Cursor, EventKind, EventPage, Item, KeyRange, LimitChanges};
 use crate::store::{Operation, Page, Query};
 use crate::types::ids::Uuid;
-use crate::Outcome;
 
 fn is_on_disk() -> bool {
     module_path!().ends_with("on_disk")
@@ -230,12 +230,11 @@ fn members_answer_alike_however_they_have_swept_and_restored() {
                 assert_eq!(&log.items_at(oldest), past.get(&oldest).unwrap_or(&vec![]), "{at}");
                 assert_eq!(log.changes(oldest - 1).unwrap(), logs[0].changes(oldest - 1).unwrap());
             }
-            if step % 50 == 0 {
-                if let Some((snapshot, expected)) =
+            if step % 50 == 0
+                && let Some((snapshot, expected)) =
                     pinned.replace((logs[1].prepare(), logs[1].bytes()))
-                {
-                    assert_eq!(logs[1].save(snapshot), expected, "{at}");
-                }
+            {
+                assert_eq!(logs[1].save(snapshot), expected, "{at}");
             }
         }
         for code in [Code::QuotaExceeded, Code::LeaseLost, Code::InvalidArgument] {
@@ -262,9 +261,11 @@ fn no_bytes_make_apply_fail_and_no_part_of_a_snapshot_is_accepted() {
     }
     log.apply(Command::Compact(log.status().revision)).ok();
     let bytes = log.bytes();
-    assert!((0..bytes.len())
-        .step_by(if is_on_disk() { 997 } else { 7 })
-        .all(|length| restore(&bytes[..length]).is_err()));
+    assert!(
+        (0..bytes.len())
+            .step_by(if is_on_disk() { 997 } else { 7 })
+            .all(|length| restore(&bytes[..length]).is_err())
+    );
 }
 
 #[test]

@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 
 use super::keyspace::{Keyspace, RevisionPin, Scan};
-use super::leases::{lease_ended, Grant, LeasePurpose, Leases};
+use super::leases::{Grant, LeasePurpose, Leases, lease_ended};
 use super::record::KeyRecord;
 use crate::store::{
-    invalid, quoted, Compare, LeaseId, Operation, OperationResult, Query, Target, Txn, TxnResult,
-    RESULT_BYTES_MAX,
+    Compare, LeaseId, Operation, OperationResult, Query, RESULT_BYTES_MAX, Target, Txn, TxnResult,
+    invalid, quoted,
 };
 use crate::{Code, Error, Index, Result};
 

@@ -4,7 +4,7 @@ use std::io::{ErrorKind, IoSlice};
 
 use super::*;
 use crate::transport::outgoing::SendQueue;
-use crate::wire::{message, FrameReader, PartReader};
+use crate::wire::{FrameReader, PartReader, message};
 
 const MIB: usize = 1 << 20;
 const QUEUE_BYTES_MAX: usize = 32 * MIB;

@@ -2,7 +2,7 @@
 
 use super::refusals::{mark_of, opened};
 use super::*;
-use crate::security::{generate_cluster_key, Credentials, Security, TlsStream};
+use crate::security::{Credentials, Security, TlsStream, generate_cluster_key};
 
 pub(super) fn security(key: &str, node_id: NodeId) -> Arc<Security> {
     let credentials = Credentials::ClusterKey(key.to_string());

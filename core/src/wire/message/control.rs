@@ -1,24 +1,22 @@
 //! Encodes and decodes the small messages, which are all but entries and proposals. Each is its
 //! fields in order, as postcard. Only the messages of raft-rs are Protobuf.
 
-use std::fmt::Display;
-
 use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::{Message, MessageType};
-use serde::de::DeserializeOwned;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::options::{MEMBER_TEXT_BYTES_MAX, ZONE_BYTES_MAX};
 use crate::types::error::Code;
-use crate::types::ids::{RaftId, Uuid, ADDRESS_BYTES_MAX};
+use crate::types::ids::{ADDRESS_BYTES_MAX, RaftId, Uuid};
 use crate::types::message::NodeHeartbeat;
 use crate::types::message::{
-    BootstrapChoice, ChangeMessage, PeerMessage, BACKUP_NAME_BYTES_MAX, DIGEST_BUCKETS,
+    BACKUP_NAME_BYTES_MAX, BootstrapChoice, ChangeMessage, DIGEST_BUCKETS, PeerMessage,
 };
 use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::bytes::in_range;
-use crate::wire::{sentence, WireError};
+use crate::wire::{WireError, sentence};
 
 /// The largest encoding of a small message in bytes.
 pub const CONTROL_BYTES_MAX: usize = 48 << 10;
@@ -111,7 +109,7 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
         }
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
-        PeerMessage::Change(message) => postcard::to_allocvec(message).map_or(0, |it| it.len()),
+        PeerMessage::Change(message) => postcard::to_vec(message).map_or(0, |it| it.len()),
         PeerMessage::LogStart { membership, .. } => 4 * FIELD + membership.len(),
         PeerMessage::NodeHeartbeat(it) => 7 * FIELD + 5 * DIGEST_BUCKETS + it.zone.len(),
         _ => 5 * FIELD,
@@ -184,7 +182,7 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
 }
 
 fn put(fields: &impl Serialize, out: &mut Vec<u8>) -> Result<(), WireError> {
-    let encoded = postcard::to_allocvec(fields).map_err(|error| error.to_string())?;
+    let encoded = postcard::to_vec(fields).map_err(|error| error.to_string())?;
     out.extend_from_slice(&encoded);
     Ok(())
 }
@@ -291,8 +289,9 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
     }
 }
 
-fn malformed(error: impl Display) -> WireError {
-    format!("a malformed message: {error}").into()
+fn malformed(error: impl std::error::Error) -> WireError {
+    // Only the source of an error of postcard says what was wrong.
+    format!("a malformed message: {}", error.source().unwrap_or(&error)).into()
 }
 
 /// Ignores what follows the fields: a higher feature level may add some.

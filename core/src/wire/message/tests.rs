@@ -557,7 +557,7 @@ fn small_messages_beyond_their_caps_are_refused() {
 }
 
 fn forged_fields(kind: u8, fields: impl serde::Serialize) -> Bytes {
-    forged_control(kind, &postcard::to_allocvec(&fields).unwrap())
+    forged_control(kind, &postcard::to_vec(&fields).unwrap())
 }
 
 #[test]

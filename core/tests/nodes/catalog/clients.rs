@@ -1,7 +1,7 @@
 //! Clients of groups that are moved and deleted.
 
-use libraft::internals::control::{ControlSession, Endpoints};
 use libraft::Client;
+use libraft::internals::control::{ControlSession, Endpoints};
 
 use super::*;
 
@@ -115,7 +115,7 @@ fn a_client_never_returns_to_a_deleted_generation() {
 #[test]
 fn a_reader_cannot_pile_up_lists_of_all_groups() {
     use libraft::catalog::{CatalogRequest, HANDLER_NAME};
-    use libraft::{generate_client_key, ClientRole};
+    use libraft::{ClientRole, generate_client_key};
     let folder = Folder::with_key();
     // Without the other voters, reads wait.
     let _host = serving(&folder, 1);

@@ -2,13 +2,13 @@
 
 use std::collections::VecDeque;
 
+use ClientRole::{Admin, Read, Write};
 use libraft::internals::control::{
     ArchiveCall, ControlRequest, ControlSession, Endpoints, GroupCommand,
 };
 use libraft::store::{KeyRange, LimitChanges, LockOptions, Operation, Query, Renewal, Txn};
-use libraft::{generate_client_key, generate_cluster_key, Change, ClientRole, Code};
+use libraft::{Change, ClientRole, Code, generate_client_key, generate_cluster_key};
 use libraft::{NodeOptions, Pending, Result};
-use ClientRole::{Admin, Read, Write};
 
 use super::*;
 use crate::support::proxy::Proxy;
@@ -209,10 +209,9 @@ fn a_node_serves_only_as_many_clients_as_it_is_told_to_and_only_its_own() {
     let refusal = |key: &str| dial(key).map(drop).unwrap_err();
     let key = key_for(&folder, Write, TIMEOUT);
     let store = serving(&folder, 1, 1, 0);
-    assert!(Store::connect([folder.address(1)], &key, 1)
-        .unwrap_err()
-        .message
-        .contains("clients_max"));
+    assert!(
+        Store::connect([folder.address(1)], &key, 1).unwrap_err().message.contains("clients_max")
+    );
     store.close().wait().unwrap();
 
     let store = serving(&folder, 1, 1, 1);

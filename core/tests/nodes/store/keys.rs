@@ -4,7 +4,7 @@ use libraft::store::*;
 use libraft::{Code, DirectoryStorage, GroupOptions, Node, Outcome};
 
 use super::*;
-use crate::support::{recorder, Behaviour};
+use crate::support::{Behaviour, recorder};
 
 #[test]
 fn what_one_member_writes_the_others_read_also_after_a_restart() {
@@ -123,11 +123,13 @@ fn a_full_store_refuses_puts_and_accepts_them_again_after_deletes() {
     limit(&store, |limits| limits.quota_bytes = 100_000);
     assert_eq!(store.delete_range(KeyRange::prefix("k/")).wait().unwrap(), 10);
     eventually("a compaction", || fill(0).ok());
-    assert!(store
-        .metrics()
-        .wait()
-        .unwrap()
-        .contains("libraft_store_keys{cluster=\"tests\",group=\"1\"} 1\n"));
+    assert!(
+        store
+            .metrics()
+            .wait()
+            .unwrap()
+            .contains("libraft_store_keys{cluster=\"tests\",group=\"1\"} 1\n")
+    );
 }
 
 #[test]

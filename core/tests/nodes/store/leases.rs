@@ -1,7 +1,7 @@
 use std::time::Instant;
 
-use libraft::store::*;
 use libraft::Code;
+use libraft::store::*;
 
 use super::*;
 

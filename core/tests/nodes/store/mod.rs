@@ -15,7 +15,7 @@ use std::time::Duration;
 use libraft::store::{Limits, Revision};
 use libraft::{GroupOptions, ProblemKind, Role, Store};
 
-use crate::support::{eventually, node_options, Folder, TIMEOUT};
+use crate::support::{Folder, TIMEOUT, eventually, node_options};
 
 /// Long enough that a busy host does not cost a lease.
 const LONG_TTL: Duration = Duration::from_secs(60);

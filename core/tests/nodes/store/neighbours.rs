@@ -5,7 +5,7 @@ use std::sync::{Arc, RwLock};
 use libraft::{Node, NodeOptions};
 
 use super::*;
-use crate::support::{recorder, Behaviour};
+use crate::support::{Behaviour, recorder};
 
 #[test]
 fn a_store_serves_while_more_state_machines_block_than_the_node_has_threads() {

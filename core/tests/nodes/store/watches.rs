@@ -1,7 +1,7 @@
 use std::sync::mpsc;
 
-use libraft::store::*;
 use libraft::Code;
+use libraft::store::*;
 
 use super::*;
 
@@ -90,11 +90,9 @@ fn a_large_revision_is_one_result_of_changes_and_a_watch_passes_it_only_at_its_e
     owner.delete_range(KeyRange::all()).wait().unwrap();
     let deleted = |changes: Changes| {
         assert_eq!(changes.revision, before + 1);
-        assert!(changes
-            .events
-            .iter()
-            .map(|it| &it.item.key)
-            .eq(&Vec::from_iter((200..1700).map(key))));
+        assert!(
+            changes.events.iter().map(|it| &it.item.key).eq(&Vec::from_iter((200..1700).map(key)))
+        );
     };
     deleted(woken.wait().unwrap());
     for store in [&owner, &worker] {

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use libraft_rig::bench::{memory_bytes, refuse_memory, Folder, Usage};
-use libraft_rig::{poll, Process};
+use libraft_rig::bench::{Folder, Usage, memory_bytes, refuse_memory};
+use libraft_rig::{Process, poll};
 
 use crate::Outcome;
 

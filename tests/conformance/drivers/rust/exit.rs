@@ -1,8 +1,8 @@
 //! The cases of the exit matrix: see PROTOCOL.md.
 
 use std::process::ExitCode;
-use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::Arc;
+use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;
 
 use libraft::{Code, Completion, Error, Group, GroupOptions, InitialMember, Node, NodeOptions};

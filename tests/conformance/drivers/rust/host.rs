@@ -6,16 +6,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use libraft::logging::{set_log_listener, LogLevel};
+use libraft::logging::{LogLevel, set_log_listener};
 use libraft::machine::MachineKind;
 use libraft::{
     Change, Completion, Error, Group, GroupOptions, InitialMember, Node, NodeOptions,
     ProposeOptions,
 };
-use libraft_conformance::words::{hex, unhex, Words};
+use libraft_conformance::words::{Words, hex, unhex};
 
-use crate::line::{self, answer, node_at, number, outcome_name, Answer, Request};
-use crate::machine::{CloseInCallback, Form, LedgerMachine, Shared, DESTROYED};
+use crate::line::{self, Answer, Request, answer, node_at, number, outcome_name};
+use crate::machine::{CloseInCallback, DESTROYED, Form, LedgerMachine, Shared};
 use crate::store::Stores;
 use crate::{queries, status};
 

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::sync::Mutex;
 
 use libraft::{Error, Outcome, Pending};
-use libraft_conformance::words::{hex, unhex, Words};
+use libraft_conformance::words::{Words, hex, unhex};
 
 /// What a command returns: the named values of its answer, or why it failed.
 pub type Answer = Result<Words, Failure>;

@@ -8,11 +8,11 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use libraft::Node;
 use libraft::machine::{
     Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, QueryHandler,
     Refusal, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
-use libraft::Node;
 use libraft_conformance::ledger::Ledger;
 
 /// The number of state machines dropped since the driver started.

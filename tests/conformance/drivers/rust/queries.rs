@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use libraft::{Canceller, Client, Group, QueryAnswer, QueryPosition, QueryWatch};
-use libraft_conformance::words::{hex, Words};
+use libraft_conformance::words::{Words, hex};
 
 use crate::host::lock;
 use crate::line::{Answer, Request};

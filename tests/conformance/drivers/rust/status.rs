@@ -1,7 +1,7 @@
 //! The status of nodes, groups and members, as words of the protocol.
 
 use libraft::{Error, Group, GroupEvent, MemberRole, Node, Role};
-use libraft_conformance::words::{hex, Words};
+use libraft_conformance::words::{Words, hex};
 
 use crate::line::Answer;
 

@@ -10,10 +10,10 @@ use libraft::store::{
     Query, Relation, Renewal, Target, Txn, TxnResult, Watch,
 };
 use libraft::{GroupOptions, InitialMember, Node, NodeOptions, Store};
-use libraft_conformance::words::{hex, unhex, Words};
+use libraft_conformance::words::{Words, hex, unhex};
 
 use crate::host::lock;
-use crate::line::{node_at, number, Answer, Failure, Request};
+use crate::line::{Answer, Failure, Request, node_at, number};
 
 #[derive(Default)]
 pub struct Stores {
@@ -67,11 +67,11 @@ impl Stores {
                 return match request.limit(store.get(key()?)).wait()? {
                     Some(found) => words([("found", &1), ("item", &item(&found))]),
                     None => words([("found", &0)]),
-                }
+                };
             }
             "store_range" => return read_range(request, store),
             "store_delete" => {
-                return words([("deleted", &store.delete_range(range(request)?).wait()?)])
+                return words([("deleted", &store.delete_range(range(request)?).wait()?)]);
             }
             "store_compare_and_set" => {
                 let expected = request.get("expected").map(unhex).transpose()?;
@@ -187,7 +187,7 @@ fn use_object(request: &Request, object: &Object) -> Answer {
         ("store_valid", Object::Lease(lease)) => return valid(lease.valid_for()),
         ("store_valid", Object::Lock(held)) => return valid(held.valid_for()),
         ("store_unlock", Object::Lock(held)) => {
-            return words([("was_valid", &u8::from(held.unlock().wait()?))])
+            return words([("was_valid", &u8::from(held.unlock().wait()?))]);
         }
         ("store_next", Object::Watch(watch)) => {
             let event = lock(watch).next().ok_or("the watch has ended".to_string())??;

@@ -4,10 +4,10 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use libraft::internals::ids::{Uuid, FEATURE_LEVEL};
+use libraft::internals::ids::{FEATURE_LEVEL, Uuid};
 use libraft::internals::replica::PeerIdentity;
 use libraft::internals::wire::{
-    handshake, ConnectionIntent, FrameReader, Hello, PeerInfo, Refuse, Welcome,
+    ConnectionIntent, FrameReader, Hello, PeerInfo, Refuse, Welcome, handshake,
 };
 
 /// How long a member may take to answer or to hang up.

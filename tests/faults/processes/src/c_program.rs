@@ -21,9 +21,10 @@ pub fn empty_folder(parent: &str, name: &str) -> PathBuf {
 /// Compiles `sources`, whose paths are relative to the checkout, to `program`. Warnings are errors,
 /// and libraft is linked statically.
 pub fn compile(sources: &[&str], program: &Path) {
-    // Use the library of this build, whose folder is the parent of this program's.
+    // Cargo does not promise how deep a test lies in the folder of its profile.
     let test = env::current_exe().expect("this program");
-    let build = test.parent().and_then(Path::parent).expect("the folder of the build");
+    let is_build = |it: &&Path| it.ends_with("debug") || it.ends_with("release");
+    let build = test.ancestors().find(is_build).expect("the folder of the build");
     let profile = if build.ends_with("debug") { "dev" } else { "release" };
     run(crate::cargo::command()
         .current_dir(checkout())
@@ -31,7 +32,7 @@ pub fn compile(sources: &[&str], program: &Path) {
         .arg("--target-dir")
         .arg(build.parent().expect("the target folder")));
     run(Command::new(env::var_os("CC").unwrap_or("cc".into()))
-        .args(["-std=c11", "-Wall", "-Wextra", "-pedantic", "-Werror"])
+        .args(["-std=c23", "-Wall", "-Wextra", "-pedantic", "-Werror"])
         .arg(format!("-I{}", checkout().join("include").display()))
         .args(sources.iter().map(|source| checkout().join(source)))
         .arg("-o")

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::Bytes;
+use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::{GroupOptions, InitialMember, Node, NodeOptions};
 
 pub const TIMEOUT: Duration = Duration::from_secs(60);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use libraft::internals::replica::{Envelope, PeerMessage};
-use libraft::internals::wire::{message, FrameKind, FrameReader};
+use libraft::internals::wire::{FrameKind, FrameReader, message};
 use raft::eraftpb::MessageType;
 
 use crate::trace::{Call, Moment};

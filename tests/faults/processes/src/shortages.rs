@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use crate::cluster::{Cluster, Settings};
-use crate::failing_calls::{kinds, FailingCalls, Failures};
+use crate::failing_calls::{FailingCalls, Failures, kinds};
 use crate::fresh_directory;
 use libraft::internals::control::{ControlRequest, ControlSession};
 use libraft_rig::TIMEOUT;

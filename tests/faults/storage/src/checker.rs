@@ -8,8 +8,8 @@ use libraft::internals::ids::{Index, RaftId};
 use libraft::internals::log::{HardState, LogId, Lsn, Record};
 use libraft::{Code, Error};
 
-use crate::history::{appended, apply, durable, model_at, Note, SnapshotNote, What};
-use crate::model::{content, entry, Model};
+use crate::history::{Note, SnapshotNote, What, appended, apply, durable, model_at};
+use crate::model::{Model, content, entry};
 use crate::node::{Node, Settings};
 
 /// Why a directory fails the check.

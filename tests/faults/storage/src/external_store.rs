@@ -1,7 +1,7 @@
 //! A checkpoint store from a shared library, so that the tests of the log can run on a store that
 //! is not written in Rust. `LIBRAFT_STORE_LIBRARY` names the library: see `shim/rocksdb.cpp`.
 
-use std::ffi::{c_char, c_void, CString};
+use std::ffi::{CString, c_char, c_void};
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;

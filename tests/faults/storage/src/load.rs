@@ -14,9 +14,9 @@ use libraft::internals::log::{HardState, LogId, Record};
 use libraft::internals::snapshot::SnapshotPoint;
 use libraft_processes::random::Random;
 
-use crate::history::{apply, Note, SnapshotNote, What};
+use crate::history::{Note, SnapshotNote, What, apply};
 use crate::maintainer::Maintainer;
-use crate::model::{content, entry, Model, ModelGroup};
+use crate::model::{Model, ModelGroup, content, entry};
 use crate::node::{Node, Settings};
 use crate::peer;
 

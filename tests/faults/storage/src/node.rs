@@ -2,9 +2,10 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use libraft::Result;
 use libraft::internals::directory::Directory;
 use libraft::internals::disk::{Disk, File, FileSystem, OpenMode};
 use libraft::internals::ids::Uuid;
@@ -12,7 +13,6 @@ use libraft::internals::log::{
     CheckpointPlace, Log, LogOptions, Lsn, ProgramStore, RecoveredGroup, SLED_FOLDER,
 };
 use libraft::internals::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
-use libraft::Result;
 
 use crate::external_store::ExternalStore;
 
@@ -153,11 +153,7 @@ impl Disk for TightDisk {
     }
 
     fn available_bytes(&self) -> io::Result<u64> {
-        if self.is_tight.load(Ordering::Relaxed) {
-            Ok(0)
-        } else {
-            self.disk.available_bytes()
-        }
+        if self.is_tight.load(Ordering::Relaxed) { Ok(0) } else { self.disk.available_bytes() }
     }
 
     fn display(&self, path: &Path) -> String {

@@ -8,8 +8,8 @@ use std::time::Duration;
 use libraft::internals::disk::MemoryDisk;
 use libraft::internals::ids::{RaftId, Uuid};
 use libraft::internals::snapshot::{
-    receive_snapshot, send_snapshot, Begin, DirectoryStorage, FramedStream, SnapshotPoint,
-    SnapshotSource, SnapshotStore, TransferLink, Unlimited,
+    Begin, DirectoryStorage, FramedStream, SnapshotPoint, SnapshotSource, SnapshotStore,
+    TransferLink, Unlimited, receive_snapshot, send_snapshot,
 };
 
 use crate::load::Result;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use libraft_processes::fresh_directory;
 use libraft_processes::random::Random;
 use libraft_storage::crew::{Crew, Task, Verdict};
-use libraft_storage::history::{appended, durable, Note};
+use libraft_storage::history::{Note, appended, durable};
 use libraft_storage::image::{Image, Loss, Tree};
 use libraft_storage::node::Settings;
 use libraft_storage::recorder::Recorder;

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use libraft_processes::fresh_directory;
 use libraft_rig::Process;
-use libraft_storage::endurance::{Sample, LIVE_BYTES};
-use libraft_storage::plot::{self, Curve, Panel, BLUE, GREEN};
+use libraft_storage::endurance::{LIVE_BYTES, Sample};
+use libraft_storage::plot::{self, BLUE, Curve, GREEN, Panel};
 
 const WRITTEN_MIB: u64 = 2048;
 const SAMPLES: u64 = 64;
@@ -60,8 +60,15 @@ fn check(sample: &Sample) {
 fn parse(line: &str) -> Sample {
     let numbers: Vec<u64> =
         line.split(' ').map(|word| word.parse().expect("numbers are reported")).collect();
-    let [written_bytes, live_bytes, directory_bytes, journal_bytes, checkpoint_bytes, memory_bytes, open_ms] =
-        numbers[..]
+    let [
+        written_bytes,
+        live_bytes,
+        directory_bytes,
+        journal_bytes,
+        checkpoint_bytes,
+        memory_bytes,
+        open_ms,
+    ] = numbers[..]
     else {
         panic!("a report of another form: {line}");
     };

@@ -13,7 +13,7 @@ use libraft_processes::fresh_directory;
 use libraft_processes::random::Random;
 use libraft_storage::crew::{Crew, Task, Verdict};
 use libraft_storage::external_store;
-use libraft_storage::history::{durable, Note, What};
+use libraft_storage::history::{Note, What, durable};
 use libraft_storage::image::{Image, Loss, Tree};
 use libraft_storage::node::Settings;
 use libraft_storage::recorder::Recorder;

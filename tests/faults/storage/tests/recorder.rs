@@ -116,10 +116,10 @@ fn count_call(call: &str, root: &str, counts: &mut Counts) {
         "open" | "openat" => {
             let path = call.rsplit_once('<').and_then(|(_, path)| path.split_once('>'));
             let below = path.and_then(|(path, _)| path.strip_prefix(root)?.strip_prefix('/'));
-            if let Some(path) = below {
-                if arguments.contains("O_CREAT") {
-                    counts.insert(format!("created {path}"), 1);
-                }
+            if let Some(path) = below
+                && arguments.contains("O_CREAT")
+            {
+                counts.insert(format!("created {path}"), 1);
             }
             return;
         }

@@ -6,7 +6,7 @@
 
 use crate::membership::{Change, Membership, Place};
 use crate::state::{Phase, Replica, State};
-use crate::{formation, items, raft, set_of, NodeId, Rules, Set, Step};
+use crate::{NodeId, Rules, Set, Step, formation, items, raft, set_of};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Catalog {
@@ -30,11 +30,7 @@ impl Catalog {
     }
 
     fn record_of(&self, generation: u8) -> Option<Record> {
-        if generation == self.last_generation() {
-            self.record
-        } else {
-            None
-        }
+        if generation == self.last_generation() { self.record } else { None }
     }
 
     fn eviction(&self, node: NodeId) -> Option<u8> {
@@ -83,7 +79,7 @@ pub fn steps(state: &State, node: NodeId, steps: &mut Vec<Step>) {
         None if !items(record.members).all(|member| votes(state, &membership, member)) => return,
         None if removed != 0 => Change::Enter { promoted: 0, removed },
         None => {
-            return steps.extend((record.leaving != 0).then_some(Step::Settle { leader: node }))
+            return steps.extend((record.leaving != 0).then_some(Step::Settle { leader: node }));
         }
     };
     steps.push(Step::Propose { leader: node, change });

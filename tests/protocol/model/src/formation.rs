@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::membership::Place;
-use crate::state::{Forming, Phase, Replica, State, FIRST_ENTRY, NODES_MAX};
-use crate::{items, raft, NodeId, Step};
+use crate::state::{FIRST_ENTRY, Forming, NODES_MAX, Phase, Replica, State};
+use crate::{NodeId, Step, items, raft};
 
 /// Starts a node whose directory holds no replica.
 pub fn start(state: &mut State, node: NodeId) {
@@ -54,10 +54,10 @@ pub fn introduce(state: &mut State, from: NodeId, to: NodeId) -> Option<()> {
 
 fn try_form(state: &mut State, node: NodeId) {
     let Phase::Forming(forming) = &state.node(node).directory.phase else { return };
-    if forming.complete == forming.list {
-        if let Some(founders) = forming.all_places() {
-            begin_group(state, node, &founders);
-        }
+    if forming.complete == forming.list
+        && let Some(founders) = forming.all_places()
+    {
+        begin_group(state, node, &founders);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Members, and the entries that change them: `data/membership.rs` and `data/conf_change.rs`.
 
-use crate::{items, set_of, NodeId, Set};
+use crate::{NodeId, Set, items, set_of};
 
 /// Counted from 0.
 pub type RaftId = u8;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::membership::Change;
 use crate::state::{Directory, Phase, Replica, State};
-use crate::{catalog, formation, items, set_of, NodeId, Operation, Rules, Scenario, Step};
+use crate::{NodeId, Operation, Rules, Scenario, Step, catalog, formation, items, set_of};
 
 pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<Step>) {
     if state.operations == scenario.operations_max {

@@ -2,9 +2,9 @@
 
 use stateright::Property;
 
-use crate::membership::{Change, Membership, LOST};
+use crate::membership::{Change, LOST, Membership};
 use crate::state::{Formation, Replica, State, Stop};
-use crate::{items, set_of, Scenario};
+use crate::{Scenario, items, set_of};
 
 type Condition = fn(&Scenario, &State) -> bool;
 

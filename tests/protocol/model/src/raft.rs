@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use crate::membership::{Change, Membership, Place, RaftId, LOST};
+use crate::membership::{Change, LOST, Membership, Place, RaftId};
 use crate::state::{Entry, Phase, Replica, State, Stop};
-use crate::{formation, items, set_of, NodeId, Rules, Scenario, Set, Step};
+use crate::{NodeId, Rules, Scenario, Set, Step, formation, items, set_of};
 
 pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<Step>) {
     let Some(own) = state.running(node) else { return };
@@ -111,11 +111,11 @@ fn join(state: &mut State, sender: &Replica, to: RaftId, node: NodeId) -> Option
     let directory = &state.node(node).directory;
     if let Phase::Forming(forming) = &directory.phase {
         let is_its_own = |founders: &Vec<Place>| *founders == formation.founders;
-        if let Some(founders) = forming.all_places().filter(is_its_own) {
-            if formation.recovered.is_none() {
-                formation::begin_group(state, node, &founders);
-                return Some(());
-            }
+        if let Some(founders) = forming.all_places().filter(is_its_own)
+            && formation.recovered.is_none()
+        {
+            formation::begin_group(state, node, &founders);
+            return Some(());
         }
     }
     if has_forgotten(state, node, sender, to) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::membership::Change;
 use crate::state::{Entry, FormationId, Origin, Replica, State};
-use crate::{raft, NodeId, Rules, Step};
+use crate::{NodeId, Rules, Step, raft};
 
 pub fn steps(state: &State, node: NodeId, steps: &mut Vec<Step>) {
     let Some(own) = state.held(node) else { return };

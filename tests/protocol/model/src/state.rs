@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::catalog::{self, Catalog};
 use crate::membership::{Change, Membership, Place, RaftId};
-use crate::{formation, raft, set_of, NodeId, Scenario, Set};
+use crate::{NodeId, Scenario, Set, formation, raft, set_of};
 
 pub const NODES_MAX: usize = 4;
 

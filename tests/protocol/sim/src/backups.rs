@@ -7,7 +7,7 @@ use libraft::backup::{Archive, BackupSpan};
 use libraft::internals::ids::{GroupId, Index};
 use libraft::{Backup, BackupKey, GroupOptions, ProblemKind};
 
-use crate::event::{Time, SECOND};
+use crate::event::{SECOND, Time};
 use crate::machine::lock;
 use crate::moments::Aim;
 use crate::observation::{Judge, Violation};
@@ -161,11 +161,7 @@ impl World {
         let is_newest = self.has(Fault::Skip) || self.random.once_in(3);
         let points = Vec::from_iter(groups.iter().map(|group| {
             let id = *group as u64 + 1;
-            if is_newest {
-                self.newest_backup(*group, id)
-            } else {
-                self.any_point(id)
-            }
+            if is_newest { self.newest_backup(*group, id) } else { self.any_point(id) }
         }));
         self.restore_with_crashes(points, judge);
         for (group, before) in states.iter().enumerate() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use libraft::internals::ids::Index;
 use libraft::machine::MachineKind;
 
-use crate::event::{Time, MS};
+use crate::event::{MS, Time};
 use crate::hub::NodeRun;
 use crate::random::Random;
 use crate::settings::Fault;
@@ -27,11 +27,7 @@ impl Behaviour {
     pub fn drawn(random: &mut Random, has: &dyn Fn(Fault) -> bool) -> Behaviour {
         let mut often = |fault: Fault, least: u64, most: u64| {
             let once_in = random.between(least, most);
-            if has(fault) {
-                once_in
-            } else {
-                0
-            }
+            if has(fault) { once_in } else { 0 }
         };
         Behaviour {
             slow_once_in: often(Fault::SlowCallback, 10, 100),

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use libraft::internals::directory::{claim, DirectoryClaim, DirectoryIdentity};
+use libraft::internals::directory::{DirectoryClaim, DirectoryIdentity, claim};
 use libraft::internals::error::{Code, Error, Result};
 use libraft::internals::ids::{GroupId, Index};
 use libraft::internals::log::{Barrier, Record};
 use libraft::internals::runtime::{Environment, SteppedNode, TurnOutcome};
 use libraft::internals::snapshot::BlockSizes;
 
-use crate::event::{Event, RunId, Time, MS, SECOND};
+use crate::event::{Event, MS, RunId, SECOND, Time};
 use crate::hub::NodeRun;
 use crate::large_state::SparseStore;
 use crate::machine::lock;
@@ -296,11 +296,11 @@ impl World {
             running.visiting += 1;
             begun.push((Purpose::Visit, work));
         }
-        if !running.delivering {
-            if let Some(work) = running.deliveries.pop_front() {
-                running.delivering = true;
-                begun.push((Purpose::Delivery, work));
-            }
+        if !running.delivering
+            && let Some(work) = running.deliveries.pop_front()
+        {
+            running.delivering = true;
+            begun.push((Purpose::Delivery, work));
         }
         let run = running.run.id;
         for (purpose, body) in begun {
@@ -397,12 +397,12 @@ impl World {
         let mut random = self.hub.core().random.clone();
         self.hub.core().random.next();
         let known = &mut self.nodes[node];
-        if let Some(RunningBarrier { barrier: Some(barrier), .. }) = barrier {
-            if random.once_in(2) {
-                // The node crashes in the middle of its writes.
-                known.disk.stop_after(random.below(4));
-                drop(barrier.run());
-            }
+        if let Some(RunningBarrier { barrier: Some(barrier), .. }) = barrier
+            && random.once_in(2)
+        {
+            // The node crashes in the middle of its writes.
+            known.disk.stop_after(random.below(4));
+            drop(barrier.run());
         }
         known.disk = if power { known.disk.crash(random.next()) } else { known.disk.image() };
         for store in known.stores.values_mut() {

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use crate::moments::Reached;
 use crate::observation::Violation;
 use crate::report::Report;
-use crate::runner::{minimise, once_failed, run_many, run_one, Summary};
+use crate::runner::{Summary, minimise, once_failed, run_many, run_one};
 use crate::settings::{
-    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, STORE_SEEDS, WITNESS_SEEDS,
+    CATALOG_SEEDS, CROWDED_SEEDS, Fault, ON_DISK_STORE_SEEDS, STORE_SEEDS, Settings, WITNESS_SEEDS,
 };
 
 const USAGE: &str = "\
@@ -46,11 +46,7 @@ pub fn main(arguments: &[String]) -> ExitCode {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
-    if order.one {
-        show_one(&order)
-    } else {
-        show_many(&order)
-    }
+    if order.one { show_one(&order) } else { show_many(&order) }
 }
 
 fn parse(arguments: &[String]) -> Option<Arguments> {
@@ -107,11 +103,7 @@ impl Arguments {
 }
 
 fn exit_code(good: bool) -> ExitCode {
-    if good {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn show_one(order: &Arguments) -> ExitCode {

@@ -4,8 +4,8 @@
 //! original may accept it. The checks treat the copy as a separate node that is not a voter, so
 //! anything it achieves in a group lacks a quorum.
 
-use libraft::internals::error::Code;
 use libraft::NodeStatus;
+use libraft::internals::error::Code;
 
 use crate::event::{Event, SECOND};
 use crate::heal::{Condition, SETTLED_AFTER};
@@ -40,11 +40,7 @@ impl World {
             &|world| world.not_yet(until),
             &|world| {
                 let missing = world.not_told(copy, original);
-                if is_old {
-                    None
-                } else {
-                    missing
-                }
+                if is_old { None } else { missing }
             },
             &|world| world.not_probed(&probes, None),
             &|world| world.not_equal(),

@@ -3,7 +3,7 @@
 use libraft::internals::ids::GroupId;
 use libraft::{Code, GroupStatus, Problem, ProblemKind, Role};
 
-use crate::event::{Time, SECOND};
+use crate::event::{SECOND, Time};
 use crate::observation::{Judge, Violation};
 use crate::persistent_faults::{FaultSet, PersistentFault};
 use crate::truth::place_of;

@@ -24,11 +24,7 @@ impl Folder {
     }
 
     fn path(&self, path: &Path) -> PathBuf {
-        if path.as_os_str().is_empty() {
-            self.root.clone()
-        } else {
-            self.root.join(path)
-        }
+        if path.as_os_str().is_empty() { self.root.clone() } else { self.root.join(path) }
     }
 
     fn traced(&self, kind: u64, path: &Path) -> PathBuf {

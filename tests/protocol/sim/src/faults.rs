@@ -1,10 +1,10 @@
 //! Starts and ends faults of nodes, links, disks and clocks.
 
-use crate::event::{Event, FaultEnd, Time, MS, SECOND};
+use crate::event::{Event, FaultEnd, MS, SECOND, Time};
 use crate::network::{FaultRates, Link};
 use crate::observation::Observation;
 use crate::settings::{Family, Fault};
-use crate::world::{World, BARRIER_MAX};
+use crate::world::{BARRIER_MAX, World};
 
 impl World {
     /// Chooses the network's permanent message faults.

@@ -7,7 +7,7 @@ use libraft::internals::snapshot::Manifest;
 use libraft::{Completion, Role};
 
 use crate::behaviour::Behaviour;
-use crate::event::{RunId, Time, SECOND};
+use crate::event::{RunId, SECOND, Time};
 use crate::machine::lock;
 use crate::moments::Aim;
 use crate::network::FaultRates;
@@ -100,10 +100,10 @@ impl World {
             self.nodes.iter().filter(|node| !keeps_blocks(node)).map(|node| node.index).collect();
         self.wait_for(&|world| world.not_closed(), judge);
         let unnamed = checked.into_iter().find_map(|node| unnamed_block(&self.nodes[node]));
-        if let Some(what) = unnamed {
-            if !self.is_broken() {
-                self.hub.break_rule(Violation { rule: "space", what });
-            }
+        if let Some(what) = unnamed
+            && !self.is_broken()
+        {
+            self.hub.break_rule(Violation { rule: "space", what });
         }
     }
 
@@ -153,7 +153,7 @@ impl World {
 
     /// Returns the condition that every member has completed a swap and a read, and then every
     /// client that may reach the group.
-    pub fn all_serve(&self) -> impl Fn(&mut World) -> Option<String> {
+    pub fn all_serve(&self) -> impl Fn(&mut World) -> Option<String> + use<> {
         let direct = self.probes();
         let routed = self.probes();
         for probe in routed.iter().flatten() {

@@ -49,5 +49,5 @@ mod world;
 pub use counters::Counters;
 pub use moments::Moment;
 pub use report::Report;
-pub use settings::{Fault, Settings, CATALOG_SEEDS, OUTLIVING_SEEDS, STORE_SEEDS};
+pub use settings::{CATALOG_SEEDS, Fault, OUTLIVING_SEEDS, STORE_SEEDS, Settings};
 pub use world::run;

@@ -1,6 +1,6 @@
 //! A call completes soon after its node can reach a working leader again.
 
-use crate::event::{Time, MS, SECOND};
+use crate::event::{MS, SECOND, Time};
 use crate::network::Link;
 use crate::observation::{Judge, Violation};
 use crate::world::World;

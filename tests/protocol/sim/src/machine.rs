@@ -18,7 +18,7 @@ use crate::client::Caller;
 use crate::event::MS;
 use crate::hub::NodeRun;
 use crate::large_state::{check_filler, write_filler};
-use crate::linked_files::{as_folder, LinkedFiles};
+use crate::linked_files::{LinkedFiles, as_folder};
 use crate::moments::Moment;
 use crate::observation::{Observation, Violation};
 use crate::random::Random;
@@ -498,11 +498,7 @@ pub fn hash_of(bytes: &[u8]) -> String {
 /// The bytes to write. The padding may differ between members, so it is omitted for a comparison.
 fn wanted<'a>(bytes: &'a [u8], writer: &dyn SnapshotWriter) -> &'a [u8] {
     let length = bytes.first_chunk().map_or(0, |length| u32::from_le_bytes(*length) as usize);
-    if writer.is_comparison() {
-        &bytes[..4 + length]
-    } else {
-        bytes
-    }
+    if writer.is_comparison() { &bytes[..4 + length] } else { bytes }
 }
 
 /// The registers in a saved state, which are followed by padding.

@@ -11,7 +11,7 @@ use libraft::internals::replica::{Envelope, Membership, PeerMessage};
 use raft::eraftpb::{EntryType, MessageType};
 
 use crate::counters::Counters;
-use crate::event::{Event, Time, MS};
+use crate::event::{Event, MS, Time};
 use crate::hub::Core;
 use crate::random::Random;
 use crate::settings::{Family, Fault};

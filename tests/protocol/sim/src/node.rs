@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
+use libraft::GroupStatus;
+use libraft::NodeOptions;
 use libraft::internals::disk::{Disk, MemoryDisk, OpenMode};
 use libraft::internals::error::Code;
 use libraft::internals::ids::{GroupId, NodeId, RaftId, Uuid};
 use libraft::internals::log::{Barrier, FinishedBarrier, Lsn};
 use libraft::internals::runtime::SteppedNode;
-use libraft::GroupStatus;
-use libraft::NodeOptions;
 
 use crate::behaviour::Behaviour;
 use crate::event::{RunId, Time};

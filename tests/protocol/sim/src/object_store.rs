@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use libraft::internals::error::{Code, Error, Result};
 use libraft::Storage;
+use libraft::internals::error::{Code, Error, Result};
 
 use crate::cluster::CLUSTER;
-use crate::event::{Time, MS, SECOND};
+use crate::event::{MS, SECOND, Time};
 use crate::hub::NodeRun;
 use crate::machine::lock;
 use crate::observation::Place;

@@ -96,13 +96,13 @@ impl World {
             self.move_node(node);
         }
         let action = self.swarm.pick(Family::Action, &mut self.random);
-        if let Some(action) = action {
-            if !self.is_healed() {
+        if let Some(action) = action
+            && !self.is_healed()
+        {
+            self.act(action, group, node);
+            if self.random.once_in(8) {
+                let node = if self.random.once_in(2) { node } else { self.any_node() };
                 self.act(action, group, node);
-                if self.random.once_in(8) {
-                    let node = if self.random.once_in(2) { node } else { self.any_node() };
-                    self.act(action, group, node);
-                }
             }
         }
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 use libraft::internals::disk::Disk;
 use libraft::internals::ids::GroupId;
 
-use crate::event::{Event, Time, MS, SECOND};
+use crate::event::{Event, MS, SECOND, Time};
 use crate::heal::{Probe, SETTLED_AFTER};
 use crate::observation::{Judge, Violation};
 use crate::world::World;
@@ -159,11 +159,7 @@ impl World {
         let kinds =
             if self.nodes.iter().any(|node| node.storage.is_some()) && self.random.once_in(2) {
                 faults.has_silent_storages = true;
-                if self.random.once_in(2) {
-                    vec![Restarted, Dead]
-                } else {
-                    Vec::new()
-                }
+                if self.random.once_in(2) { vec![Restarted, Dead] } else { Vec::new() }
             } else {
                 let mut all = vec![Dead, CutOff, HungDisk, FullDisk, StuckMachines, FailedMachines];
                 all.extend([Opening, WithoutState, DamagedSnapshots]);

@@ -2,7 +2,7 @@
 
 use libraft::internals::ids::{GroupId, Index};
 
-use crate::event::{Time, SECOND};
+use crate::event::{SECOND, Time};
 use crate::node::Node;
 use crate::observation::Judge;
 use crate::persistent_faults::Damage;

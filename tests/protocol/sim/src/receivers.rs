@@ -1,10 +1,10 @@
 //! A node freezes, moves, restarts or is removed while it receives the snapshots of all groups.
 //! Their transfers must end soon, since each holds a thread and perhaps a view of the state.
 
-use libraft::internals::runtime::TRANSFER_SILENCE_MIN;
 use libraft::Change;
+use libraft::internals::runtime::TRANSFER_SILENCE_MIN;
 
-use crate::event::{Time, SECOND};
+use crate::event::{SECOND, Time};
 use crate::observation::{Judge, Violation};
 use crate::world::World;
 

@@ -1,10 +1,10 @@
 //! Requirements for groups that sleep. No client makes a call, which would wake them and hide a
 //! defect.
 
-use libraft::internals::ids::{GroupId, NodeId};
 use libraft::Role;
+use libraft::internals::ids::{GroupId, NodeId};
 
-use crate::event::{Event, Time, MS, SECOND};
+use crate::event::{Event, MS, SECOND, Time};
 use crate::heal::SETTLED_AFTER;
 use crate::network::Link;
 use crate::node::Running;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use libraft::internals::ids::{GroupId, Index};
 
-use crate::event::{Event, RunId, MS, SECOND};
+use crate::event::{Event, MS, RunId, SECOND};
 use crate::machine::lock;
 use crate::node::Node;
 use crate::object_store::ObjectStore;

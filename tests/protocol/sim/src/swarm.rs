@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::event::{Time, MS};
+use crate::event::{MS, Time};
 use crate::random::Random;
 use crate::settings::{Family, Fault};
 

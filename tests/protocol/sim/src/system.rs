@@ -7,7 +7,7 @@ use libraft::internals::error::{Code, Error, Result};
 use libraft::internals::runtime::{Signal, System, Wake};
 
 use crate::event::Time;
-use crate::hub::{instant, NodeRun};
+use crate::hub::{NodeRun, instant};
 use crate::machine::lock;
 use crate::node::Spawned;
 use crate::tasks::{self, Purpose};

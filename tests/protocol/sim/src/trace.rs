@@ -35,14 +35,12 @@ impl Trace {
             return;
         }
         self.number(bytes.len() as u64);
-        let mut words = bytes.chunks_exact(8);
-        for word in &mut words {
-            let mut number = [0; 8];
-            number.copy_from_slice(word);
-            self.number(u64::from_le_bytes(number));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.number(u64::from_le_bytes(*word));
         }
         let mut number = [0; 8];
-        number[..words.remainder().len()].copy_from_slice(words.remainder());
+        number[..rest.len()].copy_from_slice(rest);
         self.number(u64::from_le_bytes(number));
     }
 

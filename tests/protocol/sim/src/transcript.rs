@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use libraft::GroupStatus;
 use libraft::internals::ids::RaftId;
 use libraft::internals::log::Record;
-use libraft::GroupStatus;
 use raft::eraftpb::Entry;
 
 use crate::network::Arrived;

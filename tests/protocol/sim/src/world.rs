@@ -11,23 +11,23 @@ use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::budget::OPERATED_GROUPS;
-use crate::catalog::{Ledger, CATALOG, IDS};
+use crate::catalog::{CATALOG, IDS, Ledger};
 use crate::client::{Caller, Load, Running as RunningGroup, Target};
-use crate::event::{Event, RunId, Time, MS, SECOND};
+use crate::event::{Event, MS, RunId, SECOND, Time};
 use crate::hub::Hub;
 use crate::linked_files::LinkedFiles;
-use crate::machine::{lock, RegisterMachine};
+use crate::machine::{RegisterMachine, lock};
 use crate::moments::{Aim, Moment};
 use crate::network::Net;
 use crate::node::{HostedGroup, Node, Seen};
 use crate::object_store::{CalledStore, ObjectStore};
 use crate::observation::{Judge, Observation, Place, Violation};
-use crate::operator::{is_poison, Recoveries, SharedNotes};
+use crate::operator::{Recoveries, SharedNotes, is_poison};
 use crate::random::Random;
 use crate::report::Report;
 use crate::settings::{
-    Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, ON_DISK_STORE_SEEDS, OUTLIVING_SEEDS,
-    STORE_SEEDS, WITNESS_SEEDS,
+    CATALOG_SEEDS, CROWDED_SEEDS, Fault, ON_DISK_STORE_SEEDS, OUTLIVING_SEEDS, STORE_SEEDS,
+    Settings, WITNESS_SEEDS,
 };
 use crate::storages::give_storages;
 use crate::store::StoreClients;
@@ -548,10 +548,8 @@ impl World {
             let what = format!("group {group_id} failed on node {}: {failure}", node + 1);
             self.hub.break_rule(Violation { rule: "defect", what });
         }
-        if has_met_another {
-            if let Some(view) = self.nodes[node].views.get_mut(&group_id) {
-                view.has_stopped = true;
-            }
+        if has_met_another && let Some(view) = self.nodes[node].views.get_mut(&group_id) {
+            view.has_stopped = true;
         }
         if self.ledger.is_some() && group_id != CATALOG {
             return self.replica_failed(node, group_id, failure);

@@ -12,11 +12,11 @@ use std::process::Command;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
-use crate::{poll, Process, TIMEOUT};
+use crate::{Process, TIMEOUT, poll};
 pub use disk::{disk_mib_per_second, refuse_memory};
 pub use folder::Folder;
 pub use histogram::Histogram;
-pub use usage::{memory_bytes, Usage};
+pub use usage::{Usage, memory_bytes};
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use libraft_generate::Result;
 use libraft_generate::model::{Call, Interface, Type};
 use libraft_generate::text::snake_case;
-use libraft_generate::Result;
 
-use crate::types::{field_name, handle_name, input, output, required, Crossing};
-use crate::{doc, frozen, lookup, C};
+use crate::types::{Crossing, field_name, handle_name, input, output, required};
+use crate::{C, doc, frozen, lookup};
 
 pub fn name(call: &Call) -> String {
     let regular = snake_case(&call.key()).replace('.', "_");
@@ -163,7 +163,7 @@ impl Function {
         let Function { name, text, parameters, body, only_reads } = self;
         let enter = if only_reads { "run" } else { "call" };
         format!(
-            "\n{}#[no_mangle]
+            "\n{}#[unsafe(no_mangle)]
              pub unsafe extern \"C\" fn {name}({parameters} error: *mut *mut libraft_error)
              -> i32 {{
              // SAFETY: the pointers are as the crate's contract says.

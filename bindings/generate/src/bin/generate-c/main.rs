@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use libraft_generate::model::{Call, Enum, Interface, Part, Type};
-use libraft_generate::text::{constant_case, sentences, wrap, wrap_hanging, Spelling};
+use libraft_generate::text::{Spelling, constant_case, sentences, wrap, wrap_hanging};
 use libraft_generate::{Result, Written};
 
 const HEADERS: [(Part, &str); 3] =

@@ -1,11 +1,11 @@
 //! The structs that calls take and return.
 
-use libraft_generate::model::{Enum, Field, Interface, Part, Struct, Type};
-use libraft_generate::text::{constant_case, Text};
 use libraft_generate::Result;
+use libraft_generate::model::{Enum, Field, Interface, Part, Struct, Type};
+use libraft_generate::text::{Text, constant_case};
 
-use crate::types::{input, output, required, struct_name, Crossing};
-use crate::{doc, frozen, prefix, C};
+use crate::types::{Crossing, input, output, required, struct_name};
+use crate::{C, doc, frozen, prefix};
 
 pub fn all(interface: &Interface, part: Part) -> Result<String> {
     let mut out = String::new();

@@ -1,8 +1,8 @@
 //! How a value crosses the boundary: as one field or parameter, or as a pointer and a length.
 
+use libraft_generate::Result;
 use libraft_generate::model::Type;
 use libraft_generate::text::snake_case;
-use libraft_generate::Result;
 
 use crate::{frozen, lookup, unlisted};
 

@@ -1,7 +1,7 @@
 //! The classes that have calls.
 
-use libraft_generate::model::{Call, Class, Field, Type};
 use libraft_generate::Written;
+use libraft_generate::model::{Call, Class, Field, Type};
 
 use crate::syntax::{block, comment, file, list, name, spelled};
 use crate::types;

@@ -1,10 +1,10 @@
 //! Options, records, enums and exceptions.
 
-use libraft_generate::model::{Enum, ErrorKind, Field, Interface, Part, Struct, Type, Variant};
-use libraft_generate::text::{constant_case, exception_text, sentences, wrap_hanging, Text};
 use libraft_generate::Written;
+use libraft_generate::model::{Enum, ErrorKind, Field, Interface, Part, Struct, Type, Variant};
+use libraft_generate::text::{Text, constant_case, exception_text, sentences, wrap_hanging};
 
-use crate::syntax::{block, comment, file, list, name, spelled, Java};
+use crate::syntax::{Java, block, comment, file, list, name, spelled};
 use crate::types;
 
 /// A builder. Its constructor takes the required options.

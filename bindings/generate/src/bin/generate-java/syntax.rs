@@ -1,7 +1,7 @@
 //! The layout of Java: files, comments, blocks and lists.
 
-use libraft_generate::text::{camel_case, constant_case, wrap_hanging, Spelling, Text};
 use libraft_generate::Written;
+use libraft_generate::text::{Spelling, Text, camel_case, constant_case, wrap_hanging};
 
 /// Leaves room for two levels of indentation.
 const WIDTH: usize = 92;

@@ -4,11 +4,7 @@ use libraft_generate::model::{Field, Type};
 
 /// The type of a field, with milliseconds as a duration.
 pub fn of_field(field: &Field) -> &Type {
-    if field.is_milliseconds() {
-        &Type::Duration
-    } else {
-        &field.ty
-    }
+    if field.is_milliseconds() { &Type::Duration } else { &field.ty }
 }
 
 /// The type of a result.

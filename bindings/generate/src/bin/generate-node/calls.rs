@@ -5,7 +5,7 @@
 use libraft_generate::model::{Call, Class, Field, Type};
 use libraft_generate::text::camel_case;
 
-use crate::{argument_type, comment, list, present, result_type, with_imports, Node};
+use crate::{Node, argument_type, comment, list, present, result_type, with_imports};
 
 const IMPORTS: &str = "import { call, submit, submitWithOptions } from '../call';
 import { Handle, register } from '../handle';\n";

@@ -6,9 +6,9 @@ mod types;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use libraft_generate::model::{Interface, Part, Type};
-use libraft_generate::text::{constant_case, wrap, Spelling, Text};
 use libraft_generate::Written;
+use libraft_generate::model::{Interface, Part, Type};
+use libraft_generate::text::{Spelling, Text, constant_case, wrap};
 
 const WIDTH: usize = 100;
 
@@ -85,11 +85,7 @@ fn argument_type(of: &Type) -> String {
 }
 
 fn array(item: String) -> String {
-    if item.contains(' ') {
-        format!("({item})[]")
-    } else {
-        item + "[]"
-    }
+    if item.contains(' ') { format!("({item})[]") } else { item + "[]" }
 }
 
 /// The type of a value that is present.

@@ -3,7 +3,7 @@
 use libraft_generate::model::{Enum, Field, Type};
 use libraft_generate::text::{constant_case, sentences, snake_case, wrap, wrap_hanging};
 
-use crate::{argument_type, comment, present, result_type, Node, WIDTH};
+use crate::{Node, WIDTH, argument_type, comment, present, result_type};
 
 pub fn options(node: &Node) -> String {
     let mut out = String::new();

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use libraft_generate::model::{Enum, Field, Interface, Struct, Type, Variant};
-use libraft_generate::text::{constant_case, sentences, snake_case, wrap, wrap_hanging};
 use libraft_generate::text::{Spelling, Text};
+use libraft_generate::text::{constant_case, sentences, snake_case, wrap, wrap_hanging};
 use libraft_generate::{Result, Written};
 
 const WIDTH: usize = 120;

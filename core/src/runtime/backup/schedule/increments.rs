@@ -105,10 +105,10 @@ impl ScheduledJob {
         }
         // In this order, the next chain is never ahead of one that can be restored.
         for chain in [&mut chains.current, &mut chains.next] {
-            if let (Some(tip), true) = (chain.as_mut(), is_due) {
-                if !self.extend(archive, tip, &log, log.applied_index)? {
-                    *chain = None;
-                }
+            if let (Some(tip), true) = (chain.as_mut(), is_due)
+                && !self.extend(archive, tip, &log, log.applied_index)?
+            {
+                *chain = None;
             }
         }
         let Some(current) = &chains.current else {

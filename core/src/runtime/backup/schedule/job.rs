@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::increments::{ChainEvent, OpenChains};
-use super::timetable::{JobKind, Sighting, IDLE_INTERVALS};
+use super::timetable::{IDLE_INTERVALS, JobKind, Sighting};
 use super::{BackupSchedule, ScheduledGroup};
 use crate::backup::{
     Archive, ArchiveListing, BackupChain, BackupPath, Retention, VerificationCache,
@@ -14,7 +14,7 @@ use crate::runtime::backup::write::no_state;
 use crate::runtime::calls::backup_call::BackupCall;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::LoopCommand;
-use crate::runtime::supervisor::{catch_panic, POLL_INTERVAL};
+use crate::runtime::supervisor::{POLL_INTERVAL, catch_panic};
 use crate::runtime::system::Signal;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Term, Uuid};

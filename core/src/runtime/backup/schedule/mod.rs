@@ -6,9 +6,9 @@
 //! other jobs, which may take hours.
 
 use std::collections::BTreeMap;
-use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::Ordering;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use super::write::Backups;
@@ -16,15 +16,15 @@ use crate::backup::BackupChain;
 use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
 use crate::replica::ReplicaEvent;
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::backup_call::BackupDone;
 use crate::runtime::calls::completions::Completions;
 use crate::runtime::calls::group_handle::{BackupProgress, GroupHandle};
 use crate::runtime::calls::inbox::LoopCommand;
-use crate::runtime::calls::GroupKey;
 use crate::runtime::snapshots::program_storage::ProgramStorage;
 use crate::runtime::supervisor::{Lane, POLL_INTERVAL, SCHEDULED_JOBS_MAX};
 use crate::security::BackupKey;
-use crate::types::ids::{Index, FEATURE_LEVEL_INCREMENTS};
+use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index};
 use crate::types::storage::Storage;
 use increments::{ChainEvent, ChainSummary, OpenChains};
 use job::{JobWork, ScheduledJob, Verifications};

@@ -121,11 +121,7 @@ impl Timetable {
     /// When the next attempt of a kind may follow a failed one.
     pub(super) fn retry_ms(&self, kind: JobKind) -> i64 {
         let attempts = &self.attempts[kind as usize];
-        if attempts.failures > 0 {
-            attempts.due_ms
-        } else {
-            i64::MIN
-        }
+        if attempts.failures > 0 { attempts.due_ms } else { i64::MIN }
     }
 
     /// Full backups are an interval apart.

@@ -5,9 +5,9 @@ use super::EventLoop;
 use crate::directory::Mark;
 use crate::log::FinishedBarrier;
 use crate::replica::{Effects, MachineWork, Replica, SnapshotMeta};
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::MachineAnswer;
-use crate::runtime::calls::GroupKey;
 use crate::runtime::event_loop::snapshots::{self, delete_if_unused};
 use crate::runtime::machine::queue::QueuedWork;
 use crate::runtime::snapshots::restore::RestoreSource;
@@ -48,10 +48,10 @@ impl EventLoop {
         for order in effects.send_snapshots.drain(..) {
             self.transfer_scheduler.send(&self.groups, key, order, None);
         }
-        if let Some(peers) = effects.peers.take() {
-            if let Some(hosted) = self.groups.get_mut(key) {
-                hosted.set_peers(self.peers.replace_listing(hosted.peers(), &peers));
-            }
+        if let Some(peers) = effects.peers.take()
+            && let Some(hosted) = self.groups.get_mut(key)
+        {
+            hosted.set_peers(self.peers.replace_listing(hosted.peers(), &peers));
         }
         for group_event in effects.group_events.drain(..) {
             self.groups.group_event(key, group_event);

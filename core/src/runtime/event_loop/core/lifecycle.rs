@@ -6,13 +6,13 @@ use std::thread::JoinHandle;
 use super::EventLoop;
 use crate::directory::Directory;
 use crate::log::RecoveredGroup;
-use crate::replica::{is_tombstone, Fetched, Replica, ReplicaEvent};
+use crate::replica::{Fetched, Replica, ReplicaEvent, is_tombstone};
 use crate::runtime::calls::completions::{Call, Invocation};
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{
-    stopped, InboxContents, LoopCommand, NewMachine, ProposalBatch,
+    InboxContents, LoopCommand, NewMachine, ProposalBatch, stopped,
 };
-use crate::runtime::calls::{closed, GroupKey};
+use crate::runtime::calls::{GroupKey, closed};
 use crate::runtime::event_loop::groups::GroupStage;
 use crate::runtime::event_loop::openings::open;
 use crate::runtime::event_loop::shutdown::CountdownLatch;
@@ -81,8 +81,7 @@ impl EventLoop {
         match self.node.may_form(&hosted.handle().options) {
             Ok(true) => {}
             Ok(false) => {
-                let why =
-                    "it is new, and waits until the catalog of this node runs and has caught \
+                let why = "it is new, and waits until the catalog of this node runs and has caught \
                            up, since that may have its id";
                 return self.openings.delay(key, group_id, Error::rejected(Code::Busy, why));
             }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::runtime::calls::completions::{Completions, Invocation};
 use crate::runtime::calls::DoneCallback;
+use crate::runtime::calls::completions::{Completions, Invocation};
 use crate::types::error::Result;
 
 pub struct Deliveries {

@@ -10,12 +10,12 @@ use crate::machine::{MachineKind, MachineResult, Opened};
 use crate::replica::{
     ConditionKey, Effects, Liveness, Replica, ReplicaEvent, SleepTerms, StatusSummary,
 };
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
 use crate::runtime::calls::query::PendingQuery;
-use crate::runtime::calls::GroupKey;
-use crate::runtime::machine::queue::{describe, MachineQueue, QueuedWork};
+use crate::runtime::machine::queue::{MachineQueue, QueuedWork, describe};
 use crate::runtime::memory::MemoryAccount;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::snapshots::restore::RestoreSource;
@@ -225,10 +225,10 @@ impl HostedGroup {
 
     pub(super) fn tick(&mut self, jitter: u64) {
         let GroupStage::Running(replica) = &mut self.stage else { return };
-        if replica.is_taking_snapshot() {
-            if let Some(job) = self.queue.save.get() {
-                replica.step(ReplicaEvent::SaveObserved { idle_ms: job.idle().as_millis() as u64 });
-            }
+        if replica.is_taking_snapshot()
+            && let Some(job) = self.queue.save.get()
+        {
+            replica.step(ReplicaEvent::SaveObserved { idle_ms: job.idle().as_millis() as u64 });
         }
         replica.step(ReplicaEvent::Tick { jitter });
         self.status_summary = None;

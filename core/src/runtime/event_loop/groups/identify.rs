@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::closed;
 use crate::runtime::calls::inbox::LoopCommand;
-use crate::runtime::calls::GroupKey;
 use crate::runtime::dial::dial;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::supervisor::{Job, Lane};

@@ -8,10 +8,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::replica::{Liveness, NodeState, SleepTerms};
 use crate::types::ids::NodeId;
-use crate::types::message::{NodeHeartbeat, PeerIdentity, DIGEST_BUCKETS};
+use crate::types::message::{DIGEST_BUCKETS, NodeHeartbeat, PeerIdentity};
 
 /// The groups of a bucket wake when it has had the same difference for this many election timeouts.
 const MISMATCH_ELECTIONS: u64 = 3;

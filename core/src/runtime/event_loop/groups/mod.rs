@@ -26,13 +26,13 @@ use self::sleep::Sleepers;
 use self::starts::StartQueue;
 pub use self::ticks::Ticks;
 use self::waiting_calls::{carries_call, not_running};
-use crate::deliberate::{is_on, Bug};
+use crate::deliberate::{Bug, is_on};
 use crate::log::RecoveredGroup;
 use crate::replica::{DialFailures, Effects, NodeState, Replica, ReplicaEvent, SilentNodes};
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::{Call, Invocation};
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
-use crate::runtime::calls::GroupKey;
 use crate::runtime::group_access::{GroupAccess, GroupRef};
 use crate::runtime::machine::queue::QueuedWork;
 use crate::runtime::node::NodeHandle;
@@ -128,10 +128,10 @@ impl Groups {
     }
 
     pub fn on_machine_answer(&mut self, key: GroupKey, answer: MachineAnswer) {
-        if let Some(hosted) = self.hosted.get_mut(&key) {
-            if let Some(event) = hosted.event_of(&self.node, answer) {
-                self.step(key, event);
-            }
+        if let Some(hosted) = self.hosted.get_mut(&key)
+            && let Some(event) = hosted.event_of(&self.node, answer)
+        {
+            self.step(key, event);
         }
     }
 

@@ -11,9 +11,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::Groups;
 use super::hosted::GroupStage;
 use super::liveness::LivenessTable;
-use super::Groups;
 use crate::options::NodeOptions;
 use crate::replica::{Liveness, ReplicaEvent, SleepTerms};
 use crate::runtime::calls::completions::Call;
@@ -178,11 +178,11 @@ impl Groups {
         };
         match event {
             ReplicaEvent::Message { envelope, .. } if replica.sleeps_through(envelope) => {
-                return false
+                return false;
             }
             // The last heartbeat could not be sent to a member that is known to be absent.
             ReplicaEvent::Unreachable { node_id } if !asleep.terms.partners.contains(node_id) => {
-                return false
+                return false;
             }
             // It is told of them when it wakes.
             ReplicaEvent::DialFailures { .. } if asleep.is_outdated() => return false,

@@ -4,13 +4,13 @@
 
 use raft::eraftpb::MessageType;
 
-use super::hosted::{GroupStage, HostedGroup};
-use super::identify::{add_incarnations, targets_of, Targets};
 use super::Groups;
+use super::hosted::{GroupStage, HostedGroup};
+use super::identify::{Targets, add_incarnations, targets_of};
 use crate::replica::{ChangeRequest, ReplicaEvent};
+use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::stopped;
-use crate::runtime::calls::GroupKey;
 use crate::types::change::ChangeKind;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;

@@ -5,8 +5,8 @@ use std::sync::mpsc;
 
 use super::*;
 use crate::os::lock::Condvar;
-use crate::runtime::supervisor::tests::{supervisor, ManualSystem};
 use crate::runtime::supervisor::HANGS_AFTER;
+use crate::runtime::supervisor::tests::{ManualSystem, supervisor};
 
 /// A faulty storage implementation.
 #[derive(Default)]

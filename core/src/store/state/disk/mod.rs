@@ -25,9 +25,9 @@ use super::keyspace::{KeyCounts, Keyspace};
 use super::map::StoreMap;
 use super::snapshot::{self, StateHeader};
 use super::{Grant, StoreState};
-use crate::disk::{is_missing, Disk, OpenMode};
-use crate::store::command::{decode, encode};
+use crate::disk::{Disk, OpenMode, is_missing};
 use crate::store::LeaseId;
+use crate::store::command::{decode, encode};
 use crate::{Code, Error, GroupId, Index, NodeId, Result, Uuid};
 
 /// The number of the row that has the [`FileHeader`].

@@ -12,8 +12,8 @@ use redb::{StorageBackend, Table, TableDefinition, WriteTransaction};
 
 use super::pages::CheckedPages;
 use crate::disk::File;
-use crate::store::state::map::directed;
 use crate::store::Cursor;
+use crate::store::state::map::directed;
 use crate::{Code, Error, Result};
 
 /// A commit is due after this much. That bounds the pause of a sync, the replay after a crash, and
@@ -138,7 +138,7 @@ impl Tables {
         table: TableName,
         bounds: RowBounds,
         is_reverse: bool,
-    ) -> impl Iterator<Item = Row<'_>> {
+    ) -> impl Iterator<Item = Row<'_>> + use<'_> {
         let range = self.access().map(|access| match access {
             TableAccess::Reading(tables) => tables[table as usize].range(bounds),
             TableAccess::Writing(open) => open.borrow_dependent()[table as usize].range(bounds),

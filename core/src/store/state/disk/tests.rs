@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::disk::MemoryDisk;
-use crate::store::state::tests::{file_on, Log, Random};
 use crate::store::state::StateSnapshot;
+use crate::store::state::tests::{Log, Random, file_on};
 use crate::store::{Command, Operation, VALUE_BYTES_MAX};
 
 fn sync(log: &Log) -> Result<()> {

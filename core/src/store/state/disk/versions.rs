@@ -9,12 +9,12 @@ use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
 use super::tables::TableName::{self, Attached, Changes, Live, Past, Values};
 use super::tables::{Row, RowBounds, Tables};
+use crate::Bytes;
 use crate::store::command::{decode_borrowed, encode};
 use crate::store::state::history::KeyChange;
-use crate::store::state::map::{precedes, KeyBounds, KeyMap, Records, Sweep};
+use crate::store::state::map::{KeyBounds, KeyMap, Records, Sweep, precedes};
 use crate::store::state::record::{Allocation, KeyRecord, RecordHeader};
-use crate::store::{copied, Cursor, LeaseId, Revision};
-use crate::Bytes;
+use crate::store::{Cursor, LeaseId, Revision, copied};
 
 /// A longer value lies apart from its key.
 const INLINE_BYTES_MAX: usize = 512;
@@ -198,7 +198,7 @@ impl Tables {
         table: TableName,
         bounds: RowBounds,
         is_reverse: bool,
-    ) -> impl Iterator<Item = KeyRecord> + '_ {
+    ) -> impl Iterator<Item = KeyRecord> + use<'_> {
         let rows = self.rows(table, bounds, is_reverse);
         rows.map(|row| KeyRecord::from_row(row.key().0, row.value()))
     }

@@ -7,10 +7,10 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use crate::Result;
 use crate::os::lock::RwLock;
 use crate::store::state::history::{HistoryRead, KeyChange};
 use crate::store::{Cursor, EventPage, Revision};
-use crate::Result;
 
 #[derive(Default)]
 pub(super) struct ChangeQueue {

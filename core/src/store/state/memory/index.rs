@@ -3,8 +3,8 @@
 //! A deleted key has versions until they are compacted. Queues and locks leave many such keys, so
 //! they are kept apart, where a read of the current revision does not pass over them.
 
-use std::collections::btree_map::Entry;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Bound;
 
 use super::key::Key;

@@ -20,9 +20,9 @@ use self::versions::Versions;
 use super::history::KeyChange;
 use super::map::{KeyBounds, KeyMap, Records, Sweep};
 use super::record::{Allocation, KeyRecord, RecordHeader};
+use crate::Bytes;
 use crate::os::lock::RwLock;
 use crate::store::{Cursor, LeaseId, Revision};
-use crate::Bytes;
 
 #[derive(Default)]
 pub(super) struct MemoryMap {

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use crate::store::state::record::KeyRecord;
 use crate::store::Revision;
+use crate::store::state::record::KeyRecord;
 
 /// In ascending order of their revisions; never empty.
 pub(super) enum Versions {

@@ -38,12 +38,12 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use libraft::logging::{set_log_listener, LogLevel, LogRecord};
+use libraft::logging::{LogLevel, LogRecord, set_log_listener};
 use libraft::{
     Code, Credentials, DirectoryStorage, Error, Group, GroupOptions, InitialMember, Node,
     NodeOptions, Outcome,
 };
-use libraft_processes::allocated::{take_peak_bytes, Counting};
+use libraft_processes::allocated::{Counting, take_peak_bytes};
 use libraft_processes::machine::{Applied, List};
 use libraft_processes::monotonic_ms;
 

@@ -52,11 +52,7 @@ fn main() -> ExitCode {
         }
     }
     println!("{} passed, {failed} failed", scenarios.len() - failed);
-    if failed == 0 {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn upgrade(mixed: &mut Mixed) {

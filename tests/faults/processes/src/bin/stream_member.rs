@@ -13,13 +13,13 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use libraft::Bytes;
 use libraft::machine::{
     AppliedEntry, Machine, MachineResult, OnDiskStateMachine, PreparedSnapshot, SnapshotReader,
     SnapshotWriter,
 };
-use libraft::Bytes;
 use libraft::{Change, Group, GroupOptions, InitialMember, Node, NodeOptions};
-use libraft_processes::allocated::{take_peak_bytes, Counting};
+use libraft_processes::allocated::{Counting, take_peak_bytes};
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use libraft::{generate_client_key, generate_cluster_key, Client, ClientRole, Code};
+use libraft::{Client, ClientRole, Code, generate_client_key, generate_cluster_key};
 use libraft::{Completion, InFlight, ProposeOptions};
 use libraft_processes::fresh_directory;
 use libraft_rig::{Cluster, Process};

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use libraft::{GroupOptions, Node, NodeOptions};
 use libraft_processes::cluster::{Cluster, Settings};
-use libraft_processes::counter::{alone, count_watched, node_options, Counter, TIMEOUT};
+use libraft_processes::counter::{Counter, TIMEOUT, alone, count_watched, node_options};
 use libraft_processes::isolation::in_own_process;
 use libraft_processes::{fresh_directory, process_status};
 

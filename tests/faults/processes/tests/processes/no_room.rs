@@ -3,8 +3,8 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use libraft::machine::folder::write_folder;
@@ -18,9 +18,9 @@ use libraft::{
 };
 use libraft_rig::poll;
 
-use libraft_processes::counter::{alone, node_options, TIMEOUT};
+use libraft_processes::counter::{TIMEOUT, alone, node_options};
 use libraft_processes::fresh_directory;
-use libraft_processes::tmpfs::{in_own_namespace, Tmpfs};
+use libraft_processes::tmpfs::{Tmpfs, in_own_namespace};
 
 const MIB: u64 = 1 << 20;
 const STATE_BYTES: u64 = 48 * MIB;

@@ -1,7 +1,7 @@
 //! System calls fail temporarily. `tests/failing_calls.rs` has the longer trials.
 
-use libraft_processes::failing_calls::{kinds, Failures};
-use libraft_processes::shortages::{fail_at_every_site, outages, Build, FIRST};
+use libraft_processes::failing_calls::{Failures, kinds};
+use libraft_processes::shortages::{Build, FIRST, fail_at_every_site, outages};
 
 const BUILD: Build = Build {
     list_member: env!("CARGO_BIN_EXE_list_member"),

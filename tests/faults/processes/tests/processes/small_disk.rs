@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use libraft::catalog::{Catalog, CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::{MachineError, MachineResult};
-use libraft::{stopped, Code, Group, GroupOptions, Machine, Node, NodeOptions};
+use libraft::{Code, Group, GroupOptions, Machine, Node, NodeOptions, stopped};
 use libraft_rig::poll;
 
-use libraft_processes::counter::{alone, count, node_options, Counter, TIMEOUT};
+use libraft_processes::counter::{Counter, TIMEOUT, alone, count, node_options};
 use libraft_processes::fresh_directory;
-use libraft_processes::tmpfs::{in_own_namespace, Tmpfs};
+use libraft_processes::tmpfs::{Tmpfs, in_own_namespace};
 
 const MIB: u64 = 1 << 20;
 

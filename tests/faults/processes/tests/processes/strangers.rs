@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use libraft::internals::security::Security;
-use libraft::{generate_cluster_key, Credentials, Node, NodeOptions};
-use libraft_processes::allocated::{take_peak_bytes, Counting};
+use libraft::{Credentials, Node, NodeOptions, generate_cluster_key};
+use libraft_processes::allocated::{Counting, take_peak_bytes};
 use libraft_processes::attacker::Attacker;
 use libraft_processes::counter::node_options;
 use libraft_processes::fresh_directory;

@@ -7,7 +7,7 @@ use libraft::internals::replica::is_tombstone;
 use libraft::internals::snapshot::Manifest;
 use libraft::{MemberRole, Problem, ProblemKind};
 
-use super::{alias_of, Ledger, CATALOG, IDS};
+use super::{CATALOG, IDS, Ledger, alias_of};
 use crate::behaviour::Behaviour;
 use crate::node::Node;
 use crate::observation::Judge;

@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex};
 
 use libraft::catalog::{CatalogGroup, CatalogRequest, GroupSpec};
 use libraft::internals::ids::{GroupId, NodeId};
-use libraft::{stopped, Code, InitialMember, ProblemKind, Result};
+use libraft::{Code, InitialMember, ProblemKind, Result, stopped};
 
-use super::{alias_in, CATALOG, ORDINARY_ID};
+use super::{CATALOG, ORDINARY_ID, alias_in};
 use crate::event::{MS, SECOND};
 use crate::machine::lock;
 use crate::observation::{Judge, Observation, Violation};

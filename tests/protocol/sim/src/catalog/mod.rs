@@ -24,12 +24,12 @@ use libraft::{Catalog, Code, GroupOptions};
 
 use crate::backups::draw_schedule;
 use crate::client::{Running as RunningGroup, Target};
-use crate::event::{Event, RunId, MS, SECOND};
+use crate::event::{Event, MS, RunId, SECOND};
 use crate::hub::NodeRun;
 use crate::machine::lock;
 use crate::moments::Moment;
 use crate::node::HostedGroup;
-use crate::observation::{log_with_only, Observation, Place, Violation};
+use crate::observation::{Observation, Place, Violation, log_with_only};
 use crate::random::Random;
 use crate::settings::{Family, Fault};
 use crate::world::{Plan, World};
@@ -315,12 +315,10 @@ impl World {
             in_use.push(alias);
             let known = self.caller.running(run, alias);
             let is_known = known.is_some_and(|known| Arc::ptr_eq(&known.shared, &shared));
-            if !is_known {
-                if let Some(group) = running.node.group(id) {
-                    let timeout = self.groups[alias as usize - 1].options.proposal_timeout_ms * MS;
-                    running.groups.insert(alias, HostedGroup::default());
-                    self.caller.runs(run, alias, RunningGroup { group, shared, timeout });
-                }
+            if !is_known && let Some(group) = running.node.group(id) {
+                let timeout = self.groups[alias as usize - 1].options.proposal_timeout_ms * MS;
+                running.groups.insert(alias, HostedGroup::default());
+                self.caller.runs(run, alias, RunningGroup { group, shared, timeout });
             }
         }
         running.groups.retain(|alias, _| {

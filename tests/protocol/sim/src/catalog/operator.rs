@@ -7,7 +7,7 @@ use libraft::internals::error::Outcome;
 use libraft::internals::ids::{GroupId, NodeId};
 use libraft::{Backup, Catalog, Change, Code, Pending, Result};
 
-use super::{alias_in, alias_of, Deletion, Generation, Ledger, CATALOG, IDS};
+use super::{CATALOG, Deletion, Generation, IDS, Ledger, alias_in, alias_of};
 use crate::client::Target;
 use crate::event::{Event, MS};
 use crate::hub::NodeRun;

@@ -10,7 +10,7 @@ use libraft::internals::ids::GroupId;
 use libraft::machine::{MachineError, MachineKind, MachineResult, Request, RequestHandler};
 use libraft::{GroupOptions, Machine};
 
-use super::{alias_of, Ledger};
+use super::{Ledger, alias_of};
 use crate::behaviour::Behaviour;
 use crate::client::Caller;
 use crate::event::RunId;

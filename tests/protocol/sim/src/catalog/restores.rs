@@ -12,7 +12,7 @@ use libraft::internals::ids::GroupId;
 use libraft::{Backup, Code, GroupOptions, ProblemKind, Storage};
 
 use super::operator::Desk;
-use super::{alias_in, alias_of, Deletion, CATALOG, IDS};
+use super::{CATALOG, Deletion, IDS, alias_in, alias_of};
 use crate::event::{MS, SECOND};
 use crate::hub::NodeRun;
 use crate::object_store::CalledStore;
@@ -120,10 +120,10 @@ impl World {
             let missing = wanted.difference(&listed).next()?;
             let node = world.any_node();
             let has_plan = world.ledger.as_ref()?.open().restore_plan.is_some();
-            if let Some(desk) = world.desk(node) {
-                if has_plan || world.random.once_in(8) {
-                    world.restore_groups(&desk);
-                }
+            if let Some(desk) = world.desk(node)
+                && (has_plan || world.random.once_in(8))
+            {
+                world.restore_groups(&desk);
             }
             Some(format!("group id {missing} is not restored"))
         };

@@ -11,7 +11,7 @@ use super::commits::Commits;
 use super::histories::{Histories, History};
 use super::linearizability::Operation as Timed;
 use super::machines::Machines;
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::{Answer, CallId, Operation, Place, Violation, WorldTime};
 use crate::registers::Payload;
 
@@ -338,11 +338,11 @@ impl Calls {
         let mut remembered = self.with_same_key(call).filter(|(_, until)| now < *until);
         match remembered.find(|(other, _)| self.effects.contains_key(&(history, *other))) {
             None => Ok(()),
-            Some((other, _)) => {
-                broken("idempotency key", || {
-                    format!("call {call} is applied in group {history} within the window of call {other}")
-                })
-            }
+            Some((other, _)) => broken("idempotency key", || {
+                format!(
+                    "call {call} is applied in group {history} within the window of call {other}"
+                )
+            }),
         }
     }
 
@@ -472,7 +472,9 @@ impl Call {
             return Ok(());
         }
         broken("completion", || {
-            format!("call {call} completes with {value} at {index} in term {term}: it had {effect:?}, at {reached}")
+            format!(
+                "call {call} completes with {value} at {index} in term {term}: it had {effect:?}, at {reached}"
+            )
         })
     }
 

@@ -4,18 +4,18 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use libraft::GroupStatus;
 use libraft::internals::ids::{Index, RaftId, Term};
 use libraft::internals::log::{HardState, Record};
-use libraft::GroupStatus;
 
 use super::configuration::{Configurations, Electorate};
-use super::entries::{electorate_in, Entries, EntryKind};
+use super::entries::{Entries, EntryKind, electorate_in};
 use super::histories::History;
 use super::keys::{KeyUse, ReferenceKeys};
 use super::logs::Logs;
 use super::recoveries::Lineages;
 use super::state::{LogState, Position};
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::{Held, Place, Violation};
 
 /// A new group's log begins as if it had been compacted at this position.
@@ -131,7 +131,9 @@ impl Commits {
                     self.running.get(&(place, history)).copied().unwrap_or(0).max(before.commit);
                 if first <= known {
                     return broken("committed log", || {
-                        format!("{place:?} replaces entry {first} of group {history}; {known} is committed")
+                        format!(
+                            "{place:?} replaces entry {first} of group {history}; {known} is committed"
+                        )
                     });
                 }
                 Ok(())
@@ -150,7 +152,9 @@ impl Commits {
                 self.require_electorate(place, history, *index, membership)?;
                 if hard_state.commit < before.commit {
                     return broken("commit index", || {
-                        format!("{place:?} takes back in group {history}: from {before:?} to {hard_state:?}")
+                        format!(
+                            "{place:?} takes back in group {history}: from {before:?} to {hard_state:?}"
+                        )
                     });
                 }
                 self.prove(place, history, hard_state.commit, logs)
@@ -233,7 +237,9 @@ impl Commits {
             return Ok(());
         }
         broken("configuration", || {
-            format!("{place:?} runs in group {history} with the voters of {commit}, and holds changes at {ahead:?}")
+            format!(
+                "{place:?} runs in group {history} with the voters of {commit}, and holds changes at {ahead:?}"
+            )
         })
     }
 
@@ -261,7 +267,9 @@ impl Commits {
             return Ok(());
         }
         broken("configuration", || {
-            format!("{place:?} records for index {index} of group {history} {claimed:?}, where {known:?} is in force")
+            format!(
+                "{place:?} records for index {index} of group {history} {claimed:?}, where {known:?} is in force"
+            )
         })
     }
 
@@ -305,7 +313,9 @@ impl Commits {
         }
         broken("configuration", || {
             let known: Vec<&Electorate> = group.configurations.between(least, commit).collect();
-            format!("{place:?} has the voters {voters:?} in group {history} between {least} and {commit}: {known:?}")
+            format!(
+                "{place:?} has the voters {voters:?} in group {history} between {least} and {commit}: {known:?}"
+            )
         })
     }
 
@@ -346,7 +356,9 @@ impl Commits {
         for index in before + 1..=index {
             let Some(term) = log.term_at(index) else {
                 return broken("committed log", || {
-                    format!("{place:?} has {index} of group {history} committed, and nobody has ever shown what it is")
+                    format!(
+                        "{place:?} has {index} of group {history} committed, and nobody has ever shown what it is"
+                    )
                 });
             };
             let at = Position { index, term };
@@ -368,7 +380,9 @@ impl Commits {
         broken("commit quorum", || {
             let electorates: Vec<&Electorate> =
                 group.configurations.of_leader(before, index).collect();
-            format!("{place:?} has {at:?} of group {history} committed, which no quorum has durable: {electorates:?}")
+            format!(
+                "{place:?} has {at:?} of group {history} committed, which no quorum has durable: {electorates:?}"
+            )
         })
     }
 

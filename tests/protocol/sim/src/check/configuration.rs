@@ -17,11 +17,7 @@ impl Electorate {
     pub fn of(membership: &Membership) -> Electorate {
         let half = |is_outgoing: bool| {
             let members = membership.members.iter().filter(move |member| {
-                if is_outgoing {
-                    member.outgoing
-                } else {
-                    member.role() == ConfiguredRole::Voter
-                }
+                if is_outgoing { member.outgoing } else { member.role() == ConfiguredRole::Voter }
             });
             members.map(|member| {
                 let place = Place { node_id: member.node_id, incarnation: member.incarnation() };

@@ -9,7 +9,7 @@ use libraft::{GroupStatus, Role};
 use super::commits::Commits;
 use super::histories::History;
 use super::logs::Logs;
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::Place;
 
 /// See the module.
@@ -136,7 +136,9 @@ impl Elections {
             return Ok(());
         }
         broken("election quorum", || {
-            format!("{place:?} leads group {history} in term {term} with the votes {votes:?} and its own, {own:?}")
+            format!(
+                "{place:?} leads group {history} in term {term} with the votes {votes:?} and its own, {own:?}"
+            )
         })
     }
 }

@@ -5,14 +5,14 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use libraft::internals::ids::{Index, Term};
-use libraft::internals::replica::{key_of, ConfChange, Membership, ProposalId};
+use libraft::internals::replica::{ConfChange, Membership, ProposalId, key_of};
 use raft::eraftpb::{Entry, EntryType};
 
 use super::configuration::Electorate;
 use super::histories::History;
 use super::keys::KeyUse;
 use super::state::Position;
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::Place;
 use crate::registers::Payload;
 
@@ -94,7 +94,9 @@ impl Entries {
         if known.previous_term != previous_term {
             return broken("log matching", || {
                 let other = known.previous_term;
-                format!("entry {at:?} of group {history} is behind one of term {previous_term}, and of {other}")
+                format!(
+                    "entry {at:?} of group {history} is behind one of term {previous_term}, and of {other}"
+                )
             });
         }
         Ok(())

@@ -3,7 +3,7 @@
 use libraft::internals::ids::GroupId;
 use libraft::internals::log::Lsn;
 
-use super::{broken, Checks, Verdict};
+use super::{Checks, Verdict, broken};
 use crate::observation::{Observation, Place};
 
 impl Checks {

@@ -15,8 +15,8 @@ use libraft::{GroupStatus, Role};
 
 use super::configuration::Electorate;
 use super::state::Position;
-use super::{broken, Verdict};
-use crate::observation::{log_with_only, Held, Place, Violation};
+use super::{Verdict, broken};
+use crate::observation::{Held, Place, Violation, log_with_only};
 
 /// The histories of a group are numbered from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

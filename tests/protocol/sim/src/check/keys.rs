@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use libraft::internals::ids::Index;
-use libraft::internals::replica::{key_of, EntryKey, KeyTick};
+use libraft::internals::replica::{EntryKey, KeyTick, key_of};
 use raft::eraftpb::Entry;
 
 /// What an entry means to the keys.

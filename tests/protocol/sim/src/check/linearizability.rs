@@ -4,7 +4,7 @@
 
 use super::calls::Moment;
 use super::histories::History;
-use super::{broken, order, Verdict};
+use super::{Verdict, broken, order};
 use crate::observation::CallId;
 
 /// A client operation on a register.
@@ -28,7 +28,9 @@ pub fn require(history: History, key: u8, operations: &[Operation]) -> Verdict {
     }
     broken("linearizability", || {
         let find_violation = find_violation(operations);
-        format!("nothing explains what clients saw of register {key} of group {history}; maybe call {find_violation:?} is wrong")
+        format!(
+            "nothing explains what clients saw of register {key} of group {history}; maybe call {find_violation:?} is wrong"
+        )
     })
 }
 

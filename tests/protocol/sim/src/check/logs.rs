@@ -9,7 +9,7 @@ use raft::eraftpb::Entry;
 use super::entries::Entries;
 use super::histories::{Histories, History};
 use super::state::{Change, LogState, Position};
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::{Held, Place};
 
 /// See the module.
@@ -290,7 +290,9 @@ impl Journal {
             let what: Vec<String> = at_first.iter().filter_map(of_group).collect();
             let durable = what.join("; ");
             let tail = self.tail.len();
-            format!("{place:?} opens with what it never held; what was durable (+ {tail} records): {durable}")
+            format!(
+                "{place:?} opens with what it never held; what was durable (+ {tail} records): {durable}"
+            )
         })
     }
 }

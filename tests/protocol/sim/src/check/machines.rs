@@ -11,7 +11,7 @@ use super::entries::EntryKind;
 use super::histories::History;
 use super::logs::Logs;
 use super::state::Position;
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::{Place, Violation};
 use crate::registers::Registers;
 
@@ -155,7 +155,9 @@ impl Machines {
         let hash = self.groups.entry(history).or_default().hash(applied);
         if hash.is_none() {
             return broken("applied prefix", || {
-                format!("the machine of group {history} at {place:?} opens with {applied}, which it was never shown")
+                format!(
+                    "the machine of group {history} at {place:?} opens with {applied}, which it was never shown"
+                )
             });
         }
         self.running.insert((place, history), RunningMachine { applied, is_used: false });
@@ -193,7 +195,9 @@ impl Machines {
         if expected != Some(step) {
             let index = entry.index;
             broken("state", || {
-                format!("{place:?} applies {index} of group {history} and comes to {step:?}, not to {expected:?}")
+                format!(
+                    "{place:?} applies {index} of group {history} and comes to {step:?}, not to {expected:?}"
+                )
             })?;
         }
         Ok(is_first)
@@ -234,7 +238,9 @@ impl Machines {
             return Ok(());
         }
         broken("saved bytes", || {
-            format!("{place:?} restores group {history} at {applied} from bytes that no machine has saved there")
+            format!(
+                "{place:?} restores group {history} at {applied} from bytes that no machine has saved there"
+            )
         })
     }
 
@@ -249,7 +255,9 @@ impl Machines {
         let expected = self.groups.entry(history).or_default().hash(applied);
         if expected != Some(hash) {
             return broken("snapshot", || {
-                format!("{place:?} restores group {history} at {applied} with {hash}, where {expected:?} is right")
+                format!(
+                    "{place:?} restores group {history} at {applied} with {hash}, where {expected:?} is right"
+                )
             });
         }
         let machine = self.running.entry((place, history)).or_default();
@@ -279,11 +287,11 @@ impl Machines {
         let (Some((_, index)), false) = (unrestored, is_replayed) else { return Ok(()) };
         match lacking(history, applied, index, (logs, commits)) {
             None => Ok(()),
-            Some(at) => {
-                broken("snapshot", || {
-                    format!("{place:?} restores group {history} at {applied} for {index}: it lacks {at:?}")
-                })
-            }
+            Some(at) => broken("snapshot", || {
+                format!(
+                    "{place:?} restores group {history} at {applied} for {index}: it lacks {at:?}"
+                )
+            }),
         }
     }
 }
@@ -319,7 +327,9 @@ fn require_next(
     }
     if let Some(at) = lacking(history, after, index - 1, (logs, commits)) {
         return broken("applied prefix", || {
-            format!("{place:?} applies {index} of group {history} after {after}: it was not shown {at:?}")
+            format!(
+                "{place:?} applies {index} of group {history} after {after}: it was not shown {at:?}"
+            )
         });
     }
     if commits.is_withheld(history, index) {
@@ -337,6 +347,8 @@ fn require_next(
         return Ok(());
     }
     broken("state", || {
-        format!("{place:?} is shown {entry:?} of group {history}, where {committed:?} is committed: {known:?}")
+        format!(
+            "{place:?} is shown {entry:?} of group {history}, where {committed:?} is committed: {known:?}"
+        )
     })
 }

@@ -39,7 +39,7 @@ use calls::{Calls, Moment};
 use commits::Commits;
 use configuration::Electorate;
 use elections::Elections;
-use entries::{electorate_in, EntryKind};
+use entries::{EntryKind, electorate_in};
 use histories::{Formed, Histories, History};
 use logs::Logs;
 use machines::Machines;

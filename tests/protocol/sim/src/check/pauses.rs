@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use libraft::internals::ids::{GroupId, Term};
 use libraft::{GroupStatus, Role};
 
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::Place;
 
 /// See the module.

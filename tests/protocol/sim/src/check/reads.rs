@@ -10,7 +10,7 @@ use bytes::Bytes;
 use libraft::internals::ids::{RaftId, Term};
 
 use super::histories::History;
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 
 /// See the module.
 #[derive(Default)]

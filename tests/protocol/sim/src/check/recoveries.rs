@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use libraft::internals::ids::{GroupId, Index, RaftId};
 use libraft::internals::log::Record;
 
-use super::histories::{identity_in, History};
+use super::histories::{History, identity_in};
 use super::state::LogState;
-use super::{broken, Checks, Verdict};
+use super::{Checks, Verdict, broken};
 use crate::observation::{Held, Observation, Place};
 
 /// See the module.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use libraft::internals::ids::{GroupId, Index, Uuid};
 use libraft::internals::snapshot::block::BlockHash;
 
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::network::Arrived;
 use crate::observation::Place;
 
@@ -64,7 +64,9 @@ impl Transfers {
         }
         match arriving.again.replace(block) {
             Some(other) if other != block => broken("transfer", || {
-                format!("{place:?} was sent {other} and {block} of snapshot {snapshot} again, which it had")
+                format!(
+                    "{place:?} was sent {other} and {block} of snapshot {snapshot} again, which it had"
+                )
             }),
             _ => Ok(()),
         }

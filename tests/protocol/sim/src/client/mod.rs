@@ -12,9 +12,9 @@ use libraft::internals::error::{Code, Result};
 use libraft::internals::ids::GroupId;
 use libraft::{Client, Completion, Error, Group, Pending, ProposeOptions};
 
-use crate::event::{Event, RunId, Time, MS, SECOND};
+use crate::event::{Event, MS, RunId, SECOND, Time};
 use crate::hub::{Hub, NodeRun};
-use crate::machine::{lock, Shared};
+use crate::machine::{Shared, lock};
 use crate::observation::{Answer, CallId, Observation, Operation};
 use crate::random::Random;
 use crate::registers::Payload;
@@ -215,10 +215,10 @@ impl Caller {
     ) -> CallId {
         let call = self.add_call(run, client);
         let timeout = lock(&self.table).running.get(&(run.id, group_id)).map(|it| it.timeout);
-        if let Some(timeout) = timeout {
-            if !matches!(operation, Operation::Other(_)) {
-                self.set_timeout(call, run, Some(group_id), timeout);
-            }
+        if let Some(timeout) = timeout
+            && !matches!(operation, Operation::Other(_))
+        {
+            self.set_timeout(call, run, Some(group_id), timeout);
         }
         let place = run.place;
         // The calls of a batch overlap, but a client makes only one call at a time. So each call
@@ -468,10 +468,10 @@ impl Caller {
         let done_then = done.clone();
         let finish = Box::new(move |result: Result<Completion>| {
             let done = lock(&done_then).take();
-            if let Some(done) = done {
-                if !run_then.is_over() {
-                    done(&result);
-                }
+            if let Some(done) = done
+                && !run_then.is_over()
+            {
+                done(&result);
             }
             let answer = result.map_or_else(Answer::Failed, Answer::Done);
             caller.completed(&run_then, call, answer);

@@ -5,8 +5,8 @@ use std::time::Duration;
 use libraft::internals::ids::GroupId;
 use libraft::{Client, Completion, QueryAnswer};
 
-use super::{value_of, Caller, Done, KEYS};
-use crate::event::{Time, MS};
+use super::{Caller, Done, KEYS, value_of};
+use crate::event::{MS, Time};
 use crate::hub::NodeRun;
 use crate::machine::lock;
 use crate::node::Node;

@@ -2,8 +2,8 @@
 
 use libraft::internals::ids::{GroupId, Index, Uuid};
 use libraft::internals::snapshot::block::BlockHash;
-use libraft::internals::snapshot::exchange::{watch, ObservedMessage};
-use libraft::internals::wire::frame::{read_header, HEADER_BYTES};
+use libraft::internals::snapshot::exchange::{ObservedMessage, watch};
+use libraft::internals::wire::frame::{HEADER_BYTES, read_header};
 
 /// A completely received block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use libraft::Node;
+use libraft::internals::Router;
 use libraft::internals::control::{Endpoints, Network};
 use libraft::internals::error::{Code, Error};
 use libraft::internals::stream::Stream;
-use libraft::internals::Router;
-use libraft::Node;
 
 use super::DEAD_ADDRESS;
 use crate::hub::NodeRun;

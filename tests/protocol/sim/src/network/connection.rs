@@ -9,7 +9,7 @@ use libraft::internals::log::Lsn;
 use libraft::internals::transport::SocketEvent;
 
 use super::frames::Tap;
-use crate::event::{Event, RunId, Time, SECOND};
+use crate::event::{Event, RunId, SECOND, Time};
 use crate::hub::Core;
 use crate::tasks::Pause;
 
@@ -202,13 +202,13 @@ impl Core {
             self.net.hosts[node].woken.push(waker);
             self.turn_soon(node);
         }
-        if let Some(slot) = slot {
-            if self.nodes[node].run == run {
-                self.report_ready(
-                    node,
-                    SocketEvent::Socket { slot, is_readable, is_writable, is_closed },
-                );
-            }
+        if let Some(slot) = slot
+            && self.nodes[node].run == run
+        {
+            self.report_ready(
+                node,
+                SocketEvent::Socket { slot, is_readable, is_writable, is_closed },
+            );
         }
     }
 

@@ -9,13 +9,13 @@ use libraft::internals::replica::{Envelope, PeerIdentity, PeerMessage};
 use libraft::internals::transport::Transport;
 use libraft::internals::wire::handshake::decode_answer;
 use libraft::internals::wire::{
-    frame, message, ConnectionIntent, FrameKind, Hello, PartReader, WireError, WireFrame,
+    ConnectionIntent, FrameKind, Hello, PartReader, WireError, WireFrame, frame, message,
 };
 use raft::eraftpb::{EntryType, MessageType};
 
-use super::connection::{Arrival, ConnectionId, Holder, ACCEPTOR, DIALER};
 use super::FaultRates;
-use crate::event::{Time, MS};
+use super::connection::{ACCEPTOR, Arrival, ConnectionId, DIALER, Holder};
+use crate::event::{MS, Time};
 use crate::hub::{Core, NodeRun};
 use crate::observation::{Observation, Violation};
 
@@ -218,15 +218,15 @@ impl Core {
         let ends = known.ends.each_ref().map(|end| end.node);
         let lies = |node: &usize| !ends.contains(node) && self.net.hosts[*node].node_id != claim.0;
         let liar = (0..self.nodes.len()).find(lies).filter(|liar| self.nodes[*liar].run != 0);
-        if connection % REPLAYED_EVERY == 0 {
-            if let Some(liar) = liar {
-                let replayed = self.add_connection(liar, ends[ACCEPTOR]);
-                if let Some(known) = self.net.connections.get_mut(&replayed) {
-                    known.tap.hello = Some(claim);
-                }
-                self.send_control_frame(replayed, DIALER, bytes.to_vec());
-                self.drop_handle(replayed, DIALER);
+        if connection % REPLAYED_EVERY == 0
+            && let Some(liar) = liar
+        {
+            let replayed = self.add_connection(liar, ends[ACCEPTOR]);
+            if let Some(known) = self.net.connections.get_mut(&replayed) {
+                known.tap.hello = Some(claim);
             }
+            self.send_control_frame(replayed, DIALER, bytes.to_vec());
+            self.drop_handle(replayed, DIALER);
         }
     }
 

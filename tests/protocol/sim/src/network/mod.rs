@@ -18,7 +18,7 @@ pub use arrivals::Arrived;
 pub use connection::{Arrival, ConnectionId};
 pub use sockets::SimulatedSockets;
 
-use crate::event::{RunId, Time, MS};
+use crate::event::{MS, RunId, Time};
 use crate::hub::{Core, NodeClock};
 use connection::Connection;
 use frames::Answer;

@@ -11,11 +11,11 @@ use libraft::internals::ids::NodeId;
 use libraft::internals::stream::{ReadinessWatch, Stream};
 use libraft::internals::transport::{Resolved, Socket, SocketEvent, Sockets};
 
-use super::arrivals::Arrivals;
-use super::connection::{Arrival, ConnectionId, ACCEPTOR, DIALER};
 use super::DEAD_ADDRESS;
+use super::arrivals::Arrivals;
+use super::connection::{ACCEPTOR, Arrival, ConnectionId, DIALER};
 use crate::event::SECOND;
-use crate::hub::{instant, Core, NodeRun};
+use crate::hub::{Core, NodeRun, instant};
 use crate::moments::Moment;
 use crate::observation::Observation;
 use crate::tasks;
@@ -273,11 +273,11 @@ impl Socket for Handle {
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {
         let mut core = self.run.hub.core();
         let known = core.net.connections.get_mut(&self.connection);
-        if let Some(known) = known {
-            if self.side == ACCEPTOR {
-                known.carries_snapshot = true;
-                core.reach(Moment::Receive, self.run.node);
-            }
+        if let Some(known) = known
+            && self.side == ACCEPTOR
+        {
+            known.carries_snapshot = true;
+            core.reach(Moment::Receive, self.run.node);
         }
         drop(core);
         Ok(self)

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use libraft::ProblemKind;
 use libraft::internals::control::{ControlAnswer, ControlRequest, GroupCommand};
 use libraft::internals::error::Code;
-use libraft::ProblemKind;
 use libraft::{Change, Completion, Group, Member, MemberRole, Role};
 
 use super::ReplicaStatus;
 use crate::client::{Call, Done, Finish};
-use crate::event::{Time, MS};
+use crate::event::{MS, Time};
 use crate::object_store::CalledStore;
 use crate::observation::{Observation, Violation};
 use crate::world::World;
@@ -268,18 +268,13 @@ impl World {
         let problem = asked.status.warning.as_ref().and_then(|it| it.problem.as_ref());
         let is_asked_for = problem.is_some_and(|it| it.kind == ProblemKind::AwaitsRestore);
         let running = self.nodes[asked.run.node].running.as_ref();
-        if let Some(running) = running {
-            if is_asked_for {
-                let answer = running.node.answer(ControlRequest::Begin { group_id, backup });
-                let answer = answer.map(|answer| answer.map(|_| Completion::default()));
-                let make = |_: &Group, finish| self.caller.submit(answer, finish);
-                self.caller.other(
-                    &asked.run,
-                    group_id,
-                    self.counted("beginnings chosen", None),
-                    make,
-                );
-            }
+        if let Some(running) = running
+            && is_asked_for
+        {
+            let answer = running.node.answer(ControlRequest::Begin { group_id, backup });
+            let answer = answer.map(|answer| answer.map(|_| Completion::default()));
+            let make = |_: &Group, finish| self.caller.submit(answer, finish);
+            self.caller.other(&asked.run, group_id, self.counted("beginnings chosen", None), make);
         }
     }
 

@@ -9,10 +9,10 @@ use libraft::internals::disk::MemoryDisk;
 use libraft::internals::error::{Code, Error, Result};
 use libraft::internals::ids::{GroupId, Uuid};
 use libraft::internals::log::{CheckpointPlace, Log, LogOptions, RecoveredGroup};
-use libraft::internals::replica::{tombstone, HeldGroup};
+use libraft::internals::replica::{HeldGroup, tombstone};
 
 use crate::disk::Folder;
-use crate::event::{Event, FaultEnd, RunId, MS, SECOND};
+use crate::event::{Event, FaultEnd, MS, RunId, SECOND};
 use crate::hub::NodeRun;
 use crate::machine::Store;
 use crate::observation::{Held, Observation, Violation};

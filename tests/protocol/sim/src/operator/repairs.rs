@@ -5,7 +5,7 @@ use libraft::internals::ids::RaftId;
 use libraft::{Change, Code, Member, MemberRole};
 
 use super::ReplicaStatus;
-use crate::event::{Time, MS, SECOND};
+use crate::event::{MS, SECOND, Time};
 use crate::truth::place_of;
 use crate::witnesses::votes;
 use crate::world::World;
@@ -36,10 +36,10 @@ impl World {
             } else if !self.recover_group(group, self.has_lost_state(group)) {
                 self.restore(0);
             }
-        } else if let Some(led) = self.led(group) {
-            if !self.is_changing(group) {
-                self.complete_members(group, &led);
-            }
+        } else if let Some(led) = self.led(group)
+            && !self.is_changing(group)
+        {
+            self.complete_members(group, &led);
         }
     }
 

@@ -13,10 +13,10 @@ use libraft::{Code, Error, Group, GroupOptions, Machine, Node, Outcome, Pending,
 
 use super::holdings::Holding;
 use super::workload::{self, Action, Known, Workload};
-use super::{status_of, HostedStore, Reply, Request, StoreObservation};
-use crate::event::{Event, RunId, MS};
+use super::{HostedStore, Reply, Request, StoreObservation, status_of};
+use crate::event::{Event, MS, RunId};
 use crate::hub::{Hub, NodeRun};
-use crate::machine::{lock, RegisterMachine};
+use crate::machine::{RegisterMachine, lock};
 use crate::node::Running;
 use crate::observation::{CallId, Observation};
 use crate::random::Random;

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use libraft::internals::ids::GroupId;
 use libraft::Store;
+use libraft::internals::ids::GroupId;
 
 use super::clients::{Member, StoreClients};
 use super::{Reply, Request};

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use libraft::store::{Lease, Lock, LockOptions, Renewal};
 use libraft::Store;
+use libraft::store::{Lease, Lock, LockOptions, Renewal};
 
 use super::clients::{Member, StoreClients};
 use super::workload::lock_name;
 use super::{Held, Reply, Request, StoreObservation, TTL_MAX_MS};
-use crate::event::{Time, MS};
+use crate::event::{MS, Time};
 use crate::machine::lock;
 use crate::random::Random;
 

@@ -15,9 +15,9 @@ mod workload;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 
+use libraft::Store;
 use libraft::machine::MachineKind;
 use libraft::store::{Limits, StoreStatus};
-use libraft::Store;
 
 pub(crate) use clients::StoreClients;
 pub(crate) use machine::{HostedStore, PreparedStore};
@@ -45,8 +45,8 @@ fn status_of(store: &Store) -> Option<StoreStatus> {
     let answer = Arc::new(Mutex::new(None));
     let slot = answer.clone();
     store.status().on_complete_quick(move |status| *lock(&slot) = status.ok()).ok()?;
-    let status = *lock(&answer);
-    status
+
+    *lock(&answer)
 }
 
 impl World {

@@ -13,12 +13,12 @@ mod table;
 
 use std::mem::discriminant;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use libraft::internals::deliberate::Bug;
 
-use suite::{Suites, SIMULATE};
+use suite::{SIMULATE, Suites};
 use table::{By, Row, TABLE};
 
 /// How many bugs are tried at the same time.
@@ -57,11 +57,7 @@ fn main() -> ExitCode {
     }
     let failures = wrong.len() + missed.len();
     println!("{} passed, {failures} failed", rows.len() - missed.len());
-    if failures > 0 {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
-    }
+    if failures > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
 fn is_wanted(bug: Bug, names: &[String]) -> bool {
@@ -115,11 +111,13 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
     let done: Mutex<Vec<(usize, R)>> = Mutex::default();
     std::thread::scope(|scope| {
         for _ in 0..JOBS {
-            scope.spawn(|| loop {
-                let position = next.fetch_add(1, Ordering::Relaxed);
-                let Some(item) = items.get(position) else { return };
-                let result = work(item);
-                done.lock().expect("no thread panicked").push((position, result));
+            scope.spawn(|| {
+                loop {
+                    let position = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(item) = items.get(position) else { return };
+                    let result = work(item);
+                    done.lock().expect("no thread panicked").push((position, result));
+                }
             });
         }
     });

@@ -115,8 +115,7 @@ const REPLICA: By =
 const POWER_CUT: By = By::Test {
     suite: Suite::PowerCut,
     module: "",
-    name:
-        "after_a_power_cut_at_any_moment_all_that_was_acknowledged_survives_and_the_log_continues",
+    name: "after_a_power_cut_at_any_moment_all_that_was_acknowledged_survives_and_the_log_continues",
 };
 const TRANSCRIPTS: By = core("replica::tests::transcript", "the_transcripts_show_what_happens");
 
@@ -148,16 +147,97 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::SameSaltAfterRecycling, &[LOG, POWER_CUT, worlds(40)]),
     row(Bug::ReleaseBeforeTheCheckpointIsSynced, &[LOG, POWER_CUT, worlds(40)]),
-    row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began"), worlds(40)]),
-    row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log"), worlds(1000)]),
-    row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader"), worlds(1000)]),
-    row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state"), worlds(40)]),
-    row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader"), worlds(200)]),
-    row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id"), worlds(200)]),
-    row(Bug::ServeASecondFormation, &[core("replica::tests::conflicts", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it"), worlds(1000)]),
-    row(Bug::StartFromASnapshotWithASkippedEntry, &[core("replica::tests::skipping", "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored")]),
-    row(Bug::SucceedBeforeTheVotersKnow, &[core("replica::tests::removal", "the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded")]),
-    row(Bug::AdoptAForeignState, &[core("replica::tests::snapshots", "a_state_of_another_history_is_refused_however_long_it_takes_to_open")]),
+    row(
+        Bug::ReuseReadContexts,
+        &[
+            core(
+                "replica::tests::calls",
+                "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began",
+            ),
+            worlds(40),
+        ],
+    ),
+    row(
+        Bug::RestoreAnOldOffer,
+        &[
+            core(
+                "replica::tests::snapshots",
+                "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log",
+            ),
+            worlds(1000),
+        ],
+    ),
+    row(
+        Bug::TrustTheRecordedCommitIndex,
+        &[
+            core(
+                "replica::tests::torn",
+                "entries_without_their_commit_index_elect_no_second_leader",
+            ),
+            worlds(1000),
+        ],
+    ),
+    row(
+        Bug::PromoteAVoterWithoutState,
+        &[
+            core(
+                "replica::tests::readiness",
+                "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state",
+            ),
+            worlds(40),
+        ],
+    ),
+    row(
+        Bug::IgnoreTheOlderMemberOfANode,
+        &[
+            core(
+                "replica::tests::returning",
+                "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader",
+            ),
+            worlds(200),
+        ],
+    ),
+    row(
+        Bug::ForgetWithoutATombstone,
+        &[
+            core(
+                "replica::tests::tombstone",
+                "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id",
+            ),
+            worlds(200),
+        ],
+    ),
+    row(
+        Bug::ServeASecondFormation,
+        &[
+            core(
+                "replica::tests::conflicts",
+                "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it",
+            ),
+            worlds(1000),
+        ],
+    ),
+    row(
+        Bug::StartFromASnapshotWithASkippedEntry,
+        &[core(
+            "replica::tests::skipping",
+            "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored",
+        )],
+    ),
+    row(
+        Bug::SucceedBeforeTheVotersKnow,
+        &[core(
+            "replica::tests::removal",
+            "the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded",
+        )],
+    ),
+    row(
+        Bug::AdoptAForeignState,
+        &[core(
+            "replica::tests::snapshots",
+            "a_state_of_another_history_is_refused_however_long_it_takes_to_open",
+        )],
+    ),
     row(Bug::MoveBeforeTheRestIsDurable, &[LOG]),
     row(
         Bug::KeepTruncatedInTheCheckpoint,
@@ -178,24 +258,31 @@ pub const TABLE: &[Row] = &[
     ),
     row(
         Bug::LetACopyIn,
-        &[
-            core(
-                "transport::tests::refusals",
-                "of_two_copies_of_a_directory_the_second_must_stop_and_the_first_continues",
-            ),
-        ],
+        &[core(
+            "transport::tests::refusals",
+            "of_two_copies_of_a_directory_the_second_must_stop_and_the_first_continues",
+        )],
     ),
     row(
         Bug::VoteAfterARollback,
-        &[core("transport::tests::refusals", "a_node_whose_data_directory_was_rolled_back_is_refused"), worlds(400)],
+        &[
+            core(
+                "transport::tests::refusals",
+                "a_node_whose_data_directory_was_rolled_back_is_refused",
+            ),
+            worlds(400),
+        ],
     ),
     row(
         Bug::StartWithAMarkedDirectory,
-        &[By::Test {
-            suite: Suite::Nodes,
-            module: "directories",
-            name: "a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force",
-        }, worlds(1000)],
+        &[
+            By::Test {
+                suite: Suite::Nodes,
+                module: "directories",
+                name: "a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force",
+            },
+            worlds(1000),
+        ],
     ),
     row(
         Bug::ObeyAnyNode,
@@ -214,11 +301,17 @@ pub const TABLE: &[Row] = &[
     ),
     row(
         Bug::FollowAnyRaftId,
-        &[core("replica::tests::messages", "a_node_that_is_no_member_cannot_displace_a_leader_that_is_alive")],
+        &[core(
+            "replica::tests::messages",
+            "a_node_that_is_no_member_cannot_displace_a_leader_that_is_alive",
+        )],
     ),
     row(
         Bug::FinishAHandshakeWithARevokedKey,
-        &[core("transport::tests::secure", "a_handshake_that_spans_the_revocation_of_its_key_is_refused")],
+        &[core(
+            "transport::tests::secure",
+            "a_handshake_that_spans_the_revocation_of_its_key_is_refused",
+        )],
     ),
     row(
         Bug::BelieveAnyClaim,
@@ -246,10 +339,13 @@ pub const TABLE: &[Row] = &[
     ),
     row(
         Bug::DeleteWhatHasArrived,
-        &[core(
-            "snapshot::exchange::tests",
-            "a_transfer_resumes_where_it_was_interrupted_even_after_a_restart",
-        ), worlds(200)],
+        &[
+            core(
+                "snapshot::exchange::tests",
+                "a_transfer_resumes_where_it_was_interrupted_even_after_a_restart",
+            ),
+            worlds(200),
+        ],
     ),
     row(
         Bug::TrustBlocksFoundAtTheStart,
@@ -329,7 +425,16 @@ pub const TABLE: &[Row] = &[
             worlds(200),
         ],
     ),
-    row(Bug::LoseTheMembershipOfASnapshot, &[core("replica::tests::snapshots", "a_snapshot_brings_the_members_that_were_added_meanwhile"), worlds(40)]),
+    row(
+        Bug::LoseTheMembershipOfASnapshot,
+        &[
+            core(
+                "replica::tests::snapshots",
+                "a_snapshot_brings_the_members_that_were_added_meanwhile",
+            ),
+            worlds(40),
+        ],
+    ),
     row(Bug::CountTheVotesOfLearners, &[REPLICA, worlds(40)]),
     row(
         Bug::StayInTheJointConfiguration,
@@ -339,17 +444,23 @@ pub const TABLE: &[Row] = &[
     row(Bug::IgnoreTheIncarnation, &[REPLICA, worlds(40)]),
     row(
         Bug::BeginAtVersionZero,
-        &[core(
-            "replica::tests::formation",
-            "the_first_entry_has_the_newest_version_that_all_initial_members_understand",
-        ), worlds(40)],
+        &[
+            core(
+                "replica::tests::formation",
+                "the_first_entry_has_the_newest_version_that_all_initial_members_understand",
+            ),
+            worlds(40),
+        ],
     ),
     row(
         Bug::GrowFromAListOfOne,
-        &[core(
-            "replica::tests::initial_members",
-            "a_group_that_was_started_with_a_list_of_one_grows_only_once_it_is_started_without",
-        ), worlds(200)],
+        &[
+            core(
+                "replica::tests::initial_members",
+                "a_group_that_was_started_with_a_list_of_one_grows_only_once_it_is_started_without",
+            ),
+            worlds(200),
+        ],
     ),
     row(
         Bug::FormBeforeAllHaveStoredAll,
@@ -392,7 +503,13 @@ pub const TABLE: &[Row] = &[
     row(Bug::ForgetTheSilenceOnWaking, &[worlds(200)]),
     row(Bug::SleepThroughTimers, &[worlds(200)]),
     row(Bug::LetTheLeaderSleep, &[worlds(200)]),
-    row(Bug::IgnoreTheDigest, &[core("runtime::event_loop::groups::liveness::tests", "a_group_that_sleeps_on_only_one_of_two_nodes_is_woken")]),
+    row(
+        Bug::IgnoreTheDigest,
+        &[core(
+            "runtime::event_loop::groups::liveness::tests",
+            "a_group_that_sleeps_on_only_one_of_two_nodes_is_woken",
+        )],
+    ),
     row(Bug::ReuseProposalIds, &[REPLICA, worlds(40)]),
     row(
         Bug::ReuseReadIds,
@@ -403,22 +520,17 @@ pub const TABLE: &[Row] = &[
     ),
     row(
         Bug::AppendWhatWasSentAgain,
-        &[
-            core(
-                "replica::tests::calls",
-                "what_was_on_its_way_when_a_connection_was_lost_is_sent_again_and_applied_once",
-            ),
-        ],
+        &[core(
+            "replica::tests::calls",
+            "what_was_on_its_way_when_a_connection_was_lost_is_sent_again_and_applied_once",
+        )],
     ),
     row(Bug::RejectWhatIsUnknown, &[REPLICA, worlds(40)]),
     row(Bug::ProposeAgainWhatMayBeApplied, &[REPLICA, worlds(40)]),
     row(Bug::LoseWhatWasOverwritten, &[REPLICA, worlds(40)]),
     row(
         Bug::AdmitAnyBytes,
-        &[core(
-            "replica::tests::calls",
-            "proposals_beyond_the_limit_of_uncommitted_bytes_wait",
-        )],
+        &[core("replica::tests::calls", "proposals_beyond_the_limit_of_uncommitted_bytes_wait")],
     ),
     row(
         Bug::AnswerReadsBeforeTheApply,
@@ -471,16 +583,82 @@ pub const TABLE: &[Row] = &[
             "a_member_that_has_applied_a_skipped_entry_gets_the_state_of_another",
         )],
     ),
-    row(Bug::TrustAMachineThatOpens, &[core("replica::tests::skipping", "a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry")]),
-    row(Bug::SendASnapshotFromBeforeARepair, &[core("replica::tests::recovery", "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members"), worlds(200)]),
-    row(Bug::RecoverWithAnOldMembership, &[core("replica::tests::recovery", "entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit")]),
-    row(Bug::IgnoreTheVersionOfASnapshot, &[core("replica::tests::returning", "an_old_program_is_refused_when_it_joins_by_a_snapshot")]),
-    row(Bug::OfferLeadershipBlindly, &[core("replica::tests::leader_transfer", "an_unhealthy_leader_passes_over_a_member_whose_machine_has_failed"), worlds(200)]),
-    row(Bug::ForgetTheSizeOfTheLog, &[core("replica::tests::log_limits", "the_log_stays_within_its_limits_however_often_the_replica_restarts")]),
-    row(Bug::SaveOutOfTurn, &[core("replica::tests::pauses", "long_snapshots_are_staggered_and_never_stop_the_writes")]),
-    row(Bug::LeadWhileSaving, &[core("replica::tests::pauses", "a_member_that_has_just_begun_to_save_does_not_take_over")]),
-    row(Bug::ReleaseWhatOneServerHas, &[core("replica::tests::witness", "what_one_server_and_the_witness_have_acknowledged_outlasts_that_servers_disk")]),
-    row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start"), worlds(200)]),
+    row(
+        Bug::TrustAMachineThatOpens,
+        &[core(
+            "replica::tests::skipping",
+            "a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry",
+        )],
+    ),
+    row(
+        Bug::SendASnapshotFromBeforeARepair,
+        &[
+            core(
+                "replica::tests::recovery",
+                "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members",
+            ),
+            worlds(200),
+        ],
+    ),
+    row(
+        Bug::RecoverWithAnOldMembership,
+        &[core(
+            "replica::tests::recovery",
+            "entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit",
+        )],
+    ),
+    row(
+        Bug::IgnoreTheVersionOfASnapshot,
+        &[core(
+            "replica::tests::returning",
+            "an_old_program_is_refused_when_it_joins_by_a_snapshot",
+        )],
+    ),
+    row(
+        Bug::OfferLeadershipBlindly,
+        &[
+            core(
+                "replica::tests::leader_transfer",
+                "an_unhealthy_leader_passes_over_a_member_whose_machine_has_failed",
+            ),
+            worlds(200),
+        ],
+    ),
+    row(
+        Bug::ForgetTheSizeOfTheLog,
+        &[core(
+            "replica::tests::log_limits",
+            "the_log_stays_within_its_limits_however_often_the_replica_restarts",
+        )],
+    ),
+    row(
+        Bug::SaveOutOfTurn,
+        &[core("replica::tests::pauses", "long_snapshots_are_staggered_and_never_stop_the_writes")],
+    ),
+    row(
+        Bug::LeadWhileSaving,
+        &[core(
+            "replica::tests::pauses",
+            "a_member_that_has_just_begun_to_save_does_not_take_over",
+        )],
+    ),
+    row(
+        Bug::ReleaseWhatOneServerHas,
+        &[core(
+            "replica::tests::witness",
+            "what_one_server_and_the_witness_have_acknowledged_outlasts_that_servers_disk",
+        )],
+    ),
+    row(
+        Bug::KeepTheLogOfAFailedMachine,
+        &[
+            core(
+                "replica::tests::released_log",
+                "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start",
+            ),
+            worlds(200),
+        ],
+    ),
     row(
         Bug::KeepASickLeader,
         &[

@@ -20,7 +20,7 @@ use std::process::ExitCode;
 use deployment::Deployment;
 use operator::Operator;
 use runbook::Evidence;
-use scenarios::{Scenario, SCENARIOS};
+use scenarios::{SCENARIOS, Scenario};
 
 const RUNBOOKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/runbooks");
 
@@ -38,7 +38,9 @@ fn main() -> ExitCode {
         }
     };
     check_that_each_runbook_has_a_test();
-    println!("| runbook | what was seen | what was done | nobody writes, ms | acknowledged writes lost |");
+    println!(
+        "| runbook | what was seen | what was done | nobody writes, ms | acknowledged writes lost |"
+    );
     println!("|---|---|---|---|---|");
     let mut passed = 0;
     let mut failed = 0;

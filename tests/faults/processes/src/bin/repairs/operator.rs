@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use libraft_rig::{dies_with_parent, poll, Process, TIMEOUT};
+use libraft_rig::{Process, TIMEOUT, dies_with_parent, poll};
 
 use crate::alerts;
-use crate::runbook::{shape, Evidence};
+use crate::runbook::{Evidence, shape};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -7,7 +7,7 @@ use libraft_processes::disks::DiskFault;
 use libraft_processes::machine::POISON;
 
 use crate::deployment::Deployment;
-use crate::operator::{wait_for, Operator};
+use crate::operator::{Operator, wait_for};
 
 pub struct Scenario {
     /// The name of its page in `docs/runbooks`.

@@ -11,10 +11,10 @@ use libraft::store::{Changes, Command, EventKind, KeyRange, Page, Query, Respons
 use libraft::{Code, Error, Outcome};
 
 use super::keys::{Change, Keys, Readable};
-use super::model::{outcome, Model, Step};
+use super::model::{Model, Step, outcome};
 use crate::check::calls::Moment;
 use crate::check::histories::History;
-use crate::check::{broken, Verdict};
+use crate::check::{Verdict, broken};
 use crate::observation::{CallId, Place};
 use crate::store::{Reply, Request};
 
@@ -112,7 +112,9 @@ impl Calls {
         }
         let calls = attempts.calls;
         broken(if indexes.len() > calls { "applied once" } else { "rejected" }, || {
-            format!("{calls} calls, {rejected} rejected, are executed at {indexes:?} of store {history}: {txn:?}")
+            format!(
+                "{calls} calls, {rejected} rejected, are executed at {indexes:?} of store {history}: {txn:?}"
+            )
         })
     }
 
@@ -195,7 +197,9 @@ impl Call {
         broken("store linearizability", || {
             let first = state_after(model, before);
             let last = model.keys.readable();
-            format!("call {id} returns {result:?}, and no state from {first:?} to {last:?} does: {query:?}")
+            format!(
+                "call {id} returns {result:?}, and no state from {first:?} to {last:?} does: {query:?}"
+            )
         })
     }
 

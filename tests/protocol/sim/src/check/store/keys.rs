@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use libraft::Code;
 use libraft::store::{Compare, Item, KeyRange, LeaseId, Operation, OperationResult, Page, Query};
 use libraft::store::{Relation, Revision, Target, Txn, TxnResult};
-use libraft::Code;
 
 /// What a version of a key counts toward the quota besides its bytes: see
 /// `docs/internals/formats.md`.

@@ -10,12 +10,12 @@ use libraft::internals::ids::GroupId;
 use libraft::store::{LeaseId, Revision};
 
 use super::model::Model;
-use super::{Clocks, When, ROUNDING_MS};
+use super::{Clocks, ROUNDING_MS, When};
 use crate::check::calls::Moment;
 use crate::check::histories::History;
-use crate::check::{broken, Verdict};
+use crate::check::{Verdict, broken};
 use crate::observation::{Place, WorldTime};
-use crate::store::{Held, CLOCK_RATES, TTL_MAX_MS};
+use crate::store::{CLOCK_RATES, Held, TTL_MAX_MS};
 
 /// See the module.
 #[derive(Default)]

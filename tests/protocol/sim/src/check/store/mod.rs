@@ -13,12 +13,12 @@ use libraft::internals::ids::Index;
 
 use super::calls::Moment;
 use super::histories::History;
-use super::{broken, Verdict};
+use super::{Verdict, broken};
 use crate::observation::{Place, WorldTime};
-use crate::store::{StoreObservation, CLOCK_RATES};
+use crate::store::{CLOCK_RATES, StoreObservation};
 use calls::{Call, Calls};
 use leases::Leases;
-use model::{outcome, Model};
+use model::{Model, outcome};
 
 /// A member counts at most two of its ticks for a jump of its clock, however far it jumps.
 const JUMP_COUNTS_MS: u64 = 200;
@@ -144,7 +144,9 @@ impl Stores {
         if actual != expected {
             return broken("store result", || {
                 let command = libraft::store::Command::decode(data);
-                format!("{place} answers entry {index} of store {history} with {actual:?}, not with {expected:?}: {command:?}")
+                format!(
+                    "{place} answers entry {index} of store {history} with {actual:?}, not with {expected:?}: {command:?}"
+                )
             });
         }
         for lease in effects.ended_leases {
@@ -156,7 +158,9 @@ impl Stores {
             let window_ms = model.window_ms();
             if age_ms < self.clocks.least_ms(window_ms, recorded.time) {
                 return broken("idempotency window", || {
-                    format!("entry {index} of store {history} forgets a key after {age_ms} of {window_ms} ms")
+                    format!(
+                        "entry {index} of store {history} forgets a key after {age_ms} of {window_ms} ms"
+                    )
                 });
             }
         }
@@ -191,6 +195,8 @@ fn require_same(
     broken("store result", || {
         let actual = outcome(result);
         let first = first.map(|first| outcome(first));
-        format!("{place} answers entry {index} of store {history} with {actual:?}, and another member with {first:?}")
+        format!(
+            "{place} answers entry {index} of store {history} with {actual:?}, and another member with {first:?}"
+        )
     })
 }

@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use libraft::Code;
 use libraft::internals::ids::Index;
 use libraft::store::{Command, LeaseId, Limits, Response, Revision, Txn, TxnResult};
-use libraft::Code;
 
-use super::keys::{Keys, Readable};
 use super::When;
+use super::keys::{Keys, Readable};
 
 /// What a lease counts toward the quota, and an idempotency key toward its table besides its
 /// result: see `docs/internals/formats.md`.

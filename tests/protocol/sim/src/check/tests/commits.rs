@@ -1,5 +1,5 @@
-use libraft::internals::ids::RaftId;
 use libraft::Role;
+use libraft::internals::ids::RaftId;
 
 use super::trial::{change, empty, membership};
 use super::*;

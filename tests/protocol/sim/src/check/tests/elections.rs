@@ -1,6 +1,6 @@
+use libraft::Role;
 use libraft::internals::ids::RaftId;
 use libraft::internals::log::HardState;
-use libraft::Role;
 
 use super::trial::membership;
 use super::*;

@@ -1,6 +1,6 @@
+use libraft::Role;
 use libraft::internals::ids::{RaftId, Uuid};
 use libraft::internals::log::HardState;
-use libraft::Role;
 
 use super::trial::{change, empty, membership};
 use super::*;

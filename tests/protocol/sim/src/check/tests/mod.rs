@@ -11,7 +11,7 @@ mod machines;
 mod transfers;
 mod trial;
 
-use trial::{entry, place, Trial, GROUP};
+use trial::{GROUP, Trial, entry, place};
 
 /// Checks that the last step of a history violates exactly this rule.
 fn breaks(rule: &str, verdict: Verdict) {

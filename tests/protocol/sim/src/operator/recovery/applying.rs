@@ -7,7 +7,7 @@ use libraft::internals::ids::RaftId;
 use libraft::internals::replica::{HeldGroup, Succession};
 use libraft::stopped::{Plan, RecoveryAction, StoppedNode};
 
-use super::{place_of, Planned};
+use super::{Planned, place_of};
 use crate::observation::{Held, Observation};
 use crate::settings::Fault;
 use crate::truth::View;

@@ -6,7 +6,7 @@ use libraft::internals::error::{Code, Result};
 use libraft::internals::ids::{GroupId, NodeId, Uuid};
 use libraft::stopped::{self, Inventory, Plan, RecoveryAction};
 
-use super::{place_of, Planned, Survivor};
+use super::{Planned, Survivor, place_of};
 use crate::catalog::CATALOG;
 use crate::observation::{Held, Observation, Place};
 use crate::world::World;

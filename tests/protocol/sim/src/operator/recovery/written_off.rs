@@ -33,10 +33,10 @@ impl World {
     /// Its log is examined first: a node that was stopped by a mark keeps its data.
     pub(super) fn empty_written_off(&mut self, node: usize) {
         self.stop_survivor(node);
-        if !self.nodes[node].damaged {
-            if let Err(error) = self.observe_logs(node) {
-                self.break_recovery(format!("node {} has not kept its data: {error}", node + 1));
-            }
+        if !self.nodes[node].damaged
+            && let Err(error) = self.observe_logs(node)
+        {
+            self.break_recovery(format!("node {} has not kept its data: {error}", node + 1));
         }
         self.wipe(node);
     }
