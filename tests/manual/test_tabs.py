@@ -25,7 +25,7 @@ LANGUAGES = {
     "Node.js": ("", "node {name}.mjs"),
     "Java": (
         "javac -Xlint:all -Werror -cp libraft-1.0.0-rc.2.jar *.java",
-        "java -cp libraft-1.0.0-rc.2.jar:. {Name}",
+        "java --enable-native-access=ALL-UNNAMED -cp libraft-1.0.0-rc.2.jar:. {Name}",
     ),
     "C++": (
         "c++ -std=c++23 {name}.cpp $(pkg-config --cflags --libs libraft) -o {name}",
