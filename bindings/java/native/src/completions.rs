@@ -89,11 +89,7 @@ impl Completions {
         count: usize,
     ) -> Result<()> {
         let (ends, data) = packed.split_at(4 * count);
-        let ends = ends
-            .as_chunks::<4>()
-            .0
-            .iter()
-            .map(|it| u32::from_le_bytes([it[0], it[1], it[2], it[3]]));
+        let ends = ends.as_chunks::<4>().0.iter().map(|it| u32::from_le_bytes(*it));
         let offsets: Vec<usize> = std::iter::once(0).chain(ends).map(|it| it as usize).collect();
         let report = reporter(group);
         within(group.core().propose_packed(data, &offsets), timeout).on_complete_quick(move |all| {

@@ -10,7 +10,7 @@ import socket
 import time
 import weakref
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from libraft import _callbacks, _libraft
 from libraft import _log as _log  # the native half needs it even while the interpreter ends
@@ -19,10 +19,6 @@ from libraft._values import Duration, seconds
 from libraft._wakeup import finish_callbacks, running_loop
 from libraft.errors import Error
 from libraft.records import Code, Event, GroupEvent, QueryAnswer
-
-if TYPE_CHECKING:
-    from typing import Self
-
 
 # How long the program's callbacks may take when it ends.
 _GRACE_AT_EXIT_S = 3
