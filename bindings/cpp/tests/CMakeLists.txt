@@ -9,6 +9,8 @@ add_compile_options(-Wshadow -Wconversion -Wsign-conversion -Wold-style-cast -Wn
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 add_test_program(cpp-tests cpp ${sources})
 target_link_libraries(cpp-tests PRIVATE doctest::doctest)
+# doctest includes <ciso646>, and its macros use __COUNTER__.
+target_compile_options(cpp-tests PRIVATE "$<$<CXX_COMPILER_ID:Clang>:-Wno-cpp;-Wno-c2y-extensions>")
 
 # The target all_verify_interface_header_sets compiles each header alone.
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/*.hpp")
