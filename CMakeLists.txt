@@ -55,7 +55,7 @@ add_custom_target(libraft_cargo ALL
   COMMAND "${CMAKE_COMMAND}" -E ${copy_static} "${built}/libraft.a" "${static}"
   BYPRODUCTS "${loaded}" "${static}" ${import_library}
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
-  USES_TERMINAL VERBATIM)
+  JOB_SERVER_AWARE TRUE USES_TERMINAL VERBATIM)
 
 add_library(libraft::libraft SHARED IMPORTED GLOBAL)
 set_target_properties(libraft::libraft PROPERTIES

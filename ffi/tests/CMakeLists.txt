@@ -78,7 +78,8 @@ if(LIBRAFT_TEST_SANITIZER STREQUAL address)
       "${LIBRAFT_CARGO}" build --locked -p libraft-ffi --features injected-faults
       --target ${host} --target-dir "${LIBRAFT_CARGO_TARGET_DIR}/asan"
     COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${instrumented}" "${loaded}"
-    BYPRODUCTS "${loaded}" WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
+    BYPRODUCTS "${loaded}" WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
+    JOB_SERVER_AWARE TRUE USES_TERMINAL VERBATIM)
   set(library asan_library)
   add_library(asan_library SHARED IMPORTED)
   set_target_properties(asan_library PROPERTIES
