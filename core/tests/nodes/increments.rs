@@ -303,9 +303,20 @@ fn the_entries_between_two_chains_are_added_although_the_archive_fails_at_first(
     member.node.set_backup_key("").unwrap();
     let before = refused.1.load(SeqCst);
     eventually("another attempt", || (refused.1.load(SeqCst) > before + 2).then_some(()));
+    // Meanwhile the schedule begins a third chain, and goes on with it.
+    let index = propose(&member.group, &outweighing(2)).unwrap().index;
+    let third = eventually("a third chain", || {
+        let last = Archive::new(&*files).spans(None).ok()?.pop()?.ok()?;
+        (last.first.index >= index).then_some(last.first.chain)
+    });
+    propose(&member.group, "after the third").unwrap();
+    eventually("its increment", || {
+        let newest = Archive::new(&*files).newest(1, None).ok()??;
+        (newest.chain == third && newest.index > index).then_some(())
+    });
     *refused.0.lock().unwrap() = None;
     backed_up(&member.group, "b");
-    assert_no_gap(&files, 2);
+    assert_no_gap(&files, 3);
 }
 
 fn assert_no_gap(archive: &Arc<dyn Storage>, chains_min: usize) {

@@ -24,7 +24,7 @@ pub(super) enum ChainEvent {
 pub(super) struct OpenChains {
     /// The term in which the archive was read.
     term: Option<Term>,
-    /// The one that was current, until it has the entries up to the state of the current one.
+    /// The oldest one that was current, until it has the entries up to the current one's state.
     previous: Option<ChainTip>,
     /// The chain from which the group can be restored.
     current: Option<ChainTip>,
@@ -60,6 +60,11 @@ impl OpenChains {
     pub(super) fn archived_index(&self) -> Index {
         self.current.iter().chain(&self.next).map(ChainTip::index).min().unwrap_or(Index::MAX)
     }
+
+    fn retire_current(&mut self) {
+        let current = self.current.take();
+        self.previous = self.previous.take().or(current);
+    }
 }
 
 impl ScheduledJob {
@@ -90,7 +95,8 @@ impl ScheduledJob {
                         continue;
                     };
                     tip.on_state_written(state_bytes);
-                    chains.previous = chains.current.replace(tip);
+                    chains.retire_current();
+                    chains.current = Some(tip);
                     made_at_ms = Some(begun_ms);
                 }
                 ChainEvent::Outdated => chains.term = None,
@@ -131,7 +137,7 @@ impl ScheduledJob {
         chains: &mut OpenChains,
         log: &AppliedLog,
     ) -> Result<Option<Sighting>> {
-        chains.previous = chains.previous.take().or(chains.current.take());
+        chains.retire_current();
         let cluster = &self.schedule.backups.cluster;
         let baseline = BackupBaseline::read(archive, cluster, self.group.options.group_id, None)?;
         chains.previous.take_if(|tip| !baseline.listing().reaches(tip.chain(), tip.index()));
