@@ -241,7 +241,7 @@ static void a_client_with_a_key_works_also_in_a_forked_child(void) {
   libraft_credentials credentials = {.struct_size = sizeof credentials, .cluster_key = cluster_key};
   libraft_node_options of_node = node_options(1, fresh_directory());
   of_node.credentials = &credentials;
-  of_node.tuning = "segment_bytes=4194304 clients_max=2";
+  of_node.tuning = "segment_bytes=4194304 clients_max=16";
   libraft_node *node = NULL;
   libraft_store *store = NULL, *client = NULL;
   char address[64];
