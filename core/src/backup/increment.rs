@@ -144,6 +144,38 @@ impl ChainTip {
         })
     }
 
+    /// Moves past the entries of this log that other backups have added to the chain. The log may
+    /// have dropped them.
+    pub(crate) fn catch_up(
+        &mut self,
+        archive: Archive,
+        listing: &ArchiveListing,
+        log: &AppliedLog,
+    ) -> Result<()> {
+        let Some(last) = listing.steps(self.chain, Index::MAX).pop() else { return Ok(()) };
+        if last.index <= self.index || self.chain.key_id != archive.key_id() {
+            return Ok(());
+        }
+        let last = match archive.objects(self.chain)?.manifest(last) {
+            Err(error) if matches!(error.code, Code::Corrupted | Code::NotFound) => return Ok(()),
+            manifest => manifest?,
+        };
+        let mut further = self.clone();
+        further.move_past(&last);
+        if further.is_in(log)? {
+            *self = further;
+        }
+        Ok(())
+    }
+
+    fn move_past(&mut self, backup: &BackupManifest) {
+        self.index = backup.path.index;
+        self.term = backup.snapshot.point.term;
+        self.last_entry_crc = backup.last_entry_crc;
+        self.count = self.count.saturating_add(1);
+        self.increments_bytes = backup.increments_bytes;
+    }
+
     /// Adds the entries up to `through`, unless none of them is a change. Each increment is durable
     /// and was read back when the tip moves past it.
     pub(crate) fn extend(
@@ -182,11 +214,7 @@ impl ChainTip {
                 }
                 return Err(error);
             }
-            self.index = manifest.path.index;
-            self.term = manifest.snapshot.point.term;
-            self.last_entry_crc = manifest.last_entry_crc;
-            self.count = self.count.saturating_add(1);
-            self.increments_bytes = manifest.increments_bytes;
+            self.move_past(&manifest);
             added.push(BackupManifest { inline_block: Bytes::new(), ..manifest });
         }
         Ok(Extension::Complete(added))

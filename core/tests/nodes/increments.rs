@@ -319,6 +319,42 @@ fn the_entries_between_two_chains_are_added_although_the_archive_fails_at_first(
     assert_no_gap(&files, 3);
 }
 
+#[test]
+fn the_entries_between_two_chains_are_added_after_those_of_a_backup_by_hand() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    let is_failing = Arc::new(AtomicBool::new(false));
+    let fails = is_failing.clone();
+    let archive = hooked(&files, move |method, _| match method {
+        "put" if fails.load(SeqCst) => Err(Error::rejected(Code::Io, "the cable is loose")),
+        _ => Ok(()),
+    });
+    let member = alone(&folder, |it| GroupOptions {
+        retained_backups: 0,
+        retained_entries: 10,
+        ..scheduled(&archive, RARELY_MS, it)
+    });
+    let group = &member.group;
+    let known_index =
+        eventually("the first backup", || Some(status(group).backup_index).filter(|it| *it > 0));
+
+    is_failing.store(true, SeqCst);
+    propose(group, &outweighing(0)).unwrap();
+    propose_many(group, "more", 20);
+    let of_hook = group.clone();
+    let busy = hooked(&files, move |method, _| match method {
+        "list" => propose(&of_hook, "meanwhile").map(drop),
+        _ => Ok(()),
+    });
+    let index = back_up(group, &busy).unwrap().index;
+    // The log no longer continues the old chain from where the schedule has left it.
+    eventually("a compaction", || (status(group).first_index > known_index + 1).then_some(()));
+    member.node.set_backup_key("").unwrap();
+    is_failing.store(false, SeqCst);
+    eventually("the schedule", || (status(group).backup_index >= index).then_some(()));
+    assert_no_gap(&files, 2);
+}
+
 fn assert_no_gap(archive: &Arc<dyn Storage>, chains_min: usize) {
     let spans = Archive::new(&**archive).spans(None).unwrap();
     let spans = Vec::from_iter(spans.iter().flatten().map(|it| (it.first.index, it.last.index)));

@@ -110,12 +110,17 @@ impl ScheduledJob {
             made_at_ms = found.made_at_ms;
         }
         // In this order, the next chain is never ahead of one that can be restored.
-        for chain in [&mut chains.current, &mut chains.next] {
-            if let (Some(tip), true) = (chain.as_mut(), is_due)
-                && !self.extend(archive, tip, &log, log.applied_index)?
-            {
-                *chain = None;
-            }
+        if is_due
+            && let Some(current) = &mut chains.current
+            && !self.extend(archive, current, &log, log.applied_index)?
+        {
+            chains.retire_current();
+        }
+        if is_due
+            && let Some(next) = &mut chains.next
+            && !self.extend(archive, next, &log, log.applied_index)?
+        {
+            chains.next = None;
         }
         let Some(current) = &chains.current else {
             return Ok(index.map(|index| Sighting { index, made_at_ms, covered_index: None }));
@@ -141,6 +146,9 @@ impl ScheduledJob {
         let cluster = &self.schedule.backups.cluster;
         let baseline = BackupBaseline::read(archive, cluster, self.group.options.group_id, None)?;
         chains.previous.take_if(|tip| !baseline.listing().reaches(tip.chain(), tip.index()));
+        if let Some(previous) = &mut chains.previous {
+            previous.catch_up(archive, baseline.listing(), log)?;
+        }
         if let Some((tip, _)) = baseline.tip(log.formation) {
             // Another member may have made a backup of entries that this one is about to apply.
             if tip.index() > log.applied_index && tip.index() <= self.applied_log()?.last_index {
