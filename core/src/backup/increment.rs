@@ -144,8 +144,8 @@ impl ChainTip {
         })
     }
 
-    /// Moves past the entries of this log that other backups have added to the chain. The log may
-    /// have dropped them.
+    /// Moves to the chain's end in the archive, if the log continues it from there. Other backups
+    /// may have added entries that the log has since dropped.
     pub(crate) fn catch_up(
         &mut self,
         archive: Archive,

@@ -292,12 +292,7 @@ fn the_entries_between_two_chains_are_added_although_the_archive_fails_at_first(
 
     *refused.0.lock().unwrap() = Some(old_chain.clone());
     propose(&member.group, &outweighing(0)).unwrap();
-    // The backup by hand lists the archive again between its increment and its state.
-    let group = member.group.clone();
-    let busy = hooked(&files, move |method, _| match method {
-        "list" => propose(&group, "meanwhile").map(drop),
-        _ => Ok(()),
-    });
+    let busy = proposing_at_each_listing(&files, &member.group);
     assert_ne!(back_up(&member.group, &busy).unwrap().chain, old_chain);
     // This has the schedule read the archive. A job that is running may fail once before that.
     member.node.set_backup_key("").unwrap();
@@ -341,11 +336,7 @@ fn the_entries_between_two_chains_are_added_after_those_of_a_backup_by_hand() {
     is_failing.store(true, SeqCst);
     propose(group, &outweighing(0)).unwrap();
     propose_many(group, "more", 20);
-    let of_hook = group.clone();
-    let busy = hooked(&files, move |method, _| match method {
-        "list" => propose(&of_hook, "meanwhile").map(drop),
-        _ => Ok(()),
-    });
+    let busy = proposing_at_each_listing(&files, group);
     let index = back_up(group, &busy).unwrap().index;
     // The log no longer continues the old chain from where the schedule has left it.
     eventually("a compaction", || (status(group).first_index > known_index + 1).then_some(()));
@@ -353,6 +344,16 @@ fn the_entries_between_two_chains_are_added_after_those_of_a_backup_by_hand() {
     is_failing.store(false, SeqCst);
     eventually("the schedule", || (status(group).backup_index >= index).then_some(()));
     assert_no_gap(&files, 2);
+}
+
+/// A backup by hand lists the archive between its increment and its state. In this archive, an
+/// entry therefore lies between the two.
+fn proposing_at_each_listing(archive: &Arc<dyn Storage>, group: &Group) -> Arc<dyn Storage> {
+    let group = group.clone();
+    hooked(archive, move |method, _| match method {
+        "list" => propose(&group, "meanwhile").map(drop),
+        _ => Ok(()),
+    })
 }
 
 fn assert_no_gap(archive: &Arc<dyn Storage>, chains_min: usize) {
