@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::block::BlockHash;
 use super::registry::SnapshotRegistry;
 use super::store::SnapshotStore;
 use crate::os::lock::{MutexGuard, Signal};
@@ -18,6 +19,9 @@ pub(super) enum StorageCall {
     /// The object with this name is being removed. It must not be put again, or relied on, until
     /// that is done.
     Remove(String),
+    /// This block is being put. Other snapshots with it wait, and then need no put: Windows may
+    /// refuse to replace its file.
+    Put(BlockHash),
 }
 
 /// The calls in progress, each with a signal that fires when it completes.

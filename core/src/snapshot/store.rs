@@ -342,7 +342,7 @@ impl SnapshotStore {
         compresses: bool,
         put_bytes: &mut u64,
     ) -> Result<()> {
-        let mut registry = self.registry();
+        let mut registry = self.registry_without(&StorageCall::Put(*hash));
         self.shared.invariants.assert(registry.blocks.is_used(hash), "only a used block is put");
         if registry.blocks.is_trusted(hash) {
             return Ok(());
@@ -350,6 +350,7 @@ impl SnapshotStore {
         // Even if the put fails, the storage may have the block, so it must be removed eventually.
         registry.blocks.failed(*hash);
         let failed_syncs = registry.blocks.failed_syncs();
+        let _running = self.begin_call(&mut registry, StorageCall::Put(*hash));
         drop(registry);
         let frame = if compresses { compress(content) } else { None };
         let object = frame.as_deref().map_or(content, Vec::as_slice);

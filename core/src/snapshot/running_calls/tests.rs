@@ -1,4 +1,4 @@
-//! Tests with a storage that is slow to delete an object.
+//! Tests with a storage that is slow to put or delete an object.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -23,7 +23,7 @@ const SMALL: BlockSizes =
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// On the first deletion of an object with this prefix, signals the test and blocks until
+/// On the first call with this prefix, such as `remove blocks/`, signals the test and blocks until
 /// it is released.
 struct Slow {
     storage: DirectoryStorage,
@@ -32,8 +32,19 @@ struct Slow {
     resumed: Mutex<Option<Receiver<()>>>,
 }
 
+impl Slow {
+    fn delay(&self, call: &str) {
+        let resumed = self.resumed.lock().take_if(|_| call.starts_with(self.prefix));
+        if let Some(resumed) = resumed {
+            self.begins.send(()).unwrap();
+            resumed.recv_timeout(TIMEOUT).unwrap();
+        }
+    }
+}
+
 impl Storage for Slow {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.delay(&format!("put {name}"));
         self.storage.put(name, content)
     }
 
@@ -42,13 +53,7 @@ impl Storage for Slow {
     }
 
     fn remove(&self, name: &str) -> Result<()> {
-        if name.starts_with(self.prefix) {
-            let resumed = self.resumed.lock().take();
-            if let Some(resumed) = resumed {
-                self.begins.send(()).unwrap();
-                resumed.recv_timeout(TIMEOUT).unwrap();
-            }
-        }
+        self.delay(&format!("remove {name}"));
         self.storage.remove(name)
     }
 
@@ -61,7 +66,7 @@ impl Storage for Slow {
     }
 }
 
-/// A store with a slow deletion, the channel that signals its start, and the channel
+/// A store with a slow call, the channel that signals its start, and the channel
 /// that releases it.
 fn slow(prefix: &'static str) -> (SnapshotStore, Receiver<()>, SyncSender<()>) {
     let (begins, begun) = mpsc::sync_channel(1);
@@ -70,6 +75,16 @@ fn slow(prefix: &'static str) -> (SnapshotStore, Receiver<()>, SyncSender<()>) {
     let resumed = Mutex::new(Some(resumed));
     let storage = Arc::new(Slow { storage, prefix, begins, resumed });
     (SnapshotStore::open(storage, &[], SMALL).unwrap(), begun, resume)
+}
+
+/// Signals each time that a thread begins to wait for another.
+fn waits_of(store: &SnapshotStore) -> Receiver<()> {
+    let (waits, waiting) = mpsc::channel();
+    store.wait_with(move |signal| {
+        waits.send(()).unwrap();
+        signal.wait(Duration::MAX);
+    });
+    waiting
 }
 
 fn point(index: Index) -> SnapshotPoint {
@@ -86,12 +101,8 @@ fn put(store: &SnapshotStore, index: Index, content: &[u8]) {
 
 #[test]
 fn a_snapshot_waits_for_the_deletion_of_a_block_that_it_needs() {
-    let (store, begun, resume) = slow("blocks/");
-    let (waits, waiting) = mpsc::channel();
-    store.wait_with(move |signal| {
-        waits.send(()).unwrap();
-        signal.wait(Duration::MAX);
-    });
+    let (store, begun, resume) = slow("remove blocks/");
+    let waiting = waits_of(&store);
     put(&store, 10, b"first");
     let deleting = store.clone();
     let deleting = thread::spawn(move || put(&deleting, 20, b"second"));
@@ -108,8 +119,30 @@ fn a_snapshot_waits_for_the_deletion_of_a_block_that_it_needs() {
 }
 
 #[test]
+fn a_block_that_two_snapshots_need_is_not_put_twice_at_once() {
+    let (store, begun, resume) = slow("put blocks/");
+    let waiting = waits_of(&store);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            // Of another group, since a newer snapshot would make this one outdated.
+            let mut writer =
+                store.begin(SnapshotPoint { group_id: GROUP + 1, ..point(10) }).unwrap();
+            writer.write_all(b"same").unwrap();
+            writer.finish(Ok(())).unwrap();
+        });
+        begun.recv_timeout(TIMEOUT).unwrap();
+        scope.spawn(|| put(&store, 20, b"same"));
+        waiting.recv_timeout(TIMEOUT).expect("it waits for the first put");
+        resume.send(()).unwrap();
+    });
+    let mut content = Vec::new();
+    store.open_newest(GROUP).unwrap().read_to_end(&mut content).unwrap();
+    assert_eq!(content, b"same");
+}
+
+#[test]
 fn whoever_does_not_need_the_storage_does_not_wait_while_it_deletes() {
-    for prefix in ["blocks/", "manifests/", "partial/"] {
+    for prefix in ["remove blocks/", "remove manifests/", "remove partial/"] {
         let (store, begun, resume) = slow(prefix);
         put(&store, 10, b"first");
         // A partly received snapshot becomes garbage once there is a newer one.
@@ -123,7 +156,7 @@ fn whoever_does_not_need_the_storage_does_not_wait_while_it_deletes() {
             store.forget(GROUP, point(15).snapshot);
             answers.send(store.newest(GROUP).unwrap().unwrap().point.index).unwrap();
         });
-        assert_eq!(answered.recv_timeout(TIMEOUT), Ok(20), "while {prefix} is deleted");
+        assert_eq!(answered.recv_timeout(TIMEOUT), Ok(20), "during {prefix}");
         resume.send(()).unwrap();
         deleting.join().unwrap();
         asking.join().unwrap();
