@@ -1,40 +1,17 @@
 //! Tests of the one budget for the logs of a node. No group here reaches a limit of its own.
 
-use std::io::Read;
 use std::sync::{Arc, Mutex};
 
-use bytes::Bytes;
-
 use crate::support::{
-    Behaviour, Folder, Hook, TIMEOUT, eventually, group_options, members_of, node_options, propose,
-    recorder, status, take_snapshot,
+    Behaviour, Folder, Forgetful, Hook, TIMEOUT, eventually, group_options, members_of,
+    node_options, propose, recorder, status, take_snapshot,
 };
-use libraft::machine::{
-    AppliedEntry, Machine, MachineError, MachineKind, MachineResult, SnapshotReader,
-    SnapshotWriter, StateMachine,
-};
+use libraft::machine::{Machine, MachineError, MachineKind};
 use libraft::{Group, GroupOptions, Node, NodeOptions};
 
 const ENTRY_BYTES: usize = 64 << 10;
 /// The budget of a node with a journal of 8 MiB, in entries. A group's own limit is half as much.
 const BUDGET: u64 = 64;
-
-/// A state that stays small.
-struct Forgetful;
-
-impl StateMachine for Forgetful {
-    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
-        Ok(vec![Bytes::new(); entries.len()])
-    }
-
-    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        Ok(writer.write_all(b"state")?)
-    }
-
-    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
-        Ok(reader.read_exact(&mut [0; 5])?)
-    }
-}
 
 /// Every other group has its state on disk.
 fn machine_of(group_id: u64) -> Machine {

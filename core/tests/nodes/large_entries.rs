@@ -3,15 +3,17 @@
 use std::sync::mpsc;
 
 use crate::support::{
-    Behaviour, Folder, TIMEOUT, callback, group_options, members_of, node_options, recorder,
+    Behaviour, Folder, Forgetful, TIMEOUT, callback, group_options, members_of, node_options,
+    recorder,
 };
+use libraft::machine::Machine;
 use libraft::{Group, GroupOptions, Node, NodeOptions};
 
 /// The default limit for a proposal in bytes.
 const LARGE_BYTES: usize = 8 << 20;
 
 /// Starts a group on nodes with the smallest possible journal: usually four segments of 1 MiB.
-fn groups(folder: &Folder, count: u64) -> Vec<(Node, Group)> {
+fn groups(folder: &Folder, count: u64, machine: fn() -> Machine) -> Vec<(Node, Group)> {
     let open = |node_id| {
         let options = NodeOptions { segments_max: 2, ..node_options(folder, node_id) };
         Node::open(options).expect("the node opens")
@@ -22,8 +24,7 @@ fn groups(folder: &Folder, count: u64) -> Vec<(Node, Group)> {
     let groups: Vec<(Node, Group)> = nodes
         .into_iter()
         .map(|node| {
-            let (machine, _) = recorder(Behaviour::default());
-            let group = node.start_group(options.clone(), machine).expect("the group starts");
+            let group = node.start_group(options.clone(), machine()).expect("the group starts");
             (node, group)
         })
         .collect();
@@ -37,7 +38,7 @@ fn groups(folder: &Folder, count: u64) -> Vec<(Node, Group)> {
 fn an_entry_larger_than_the_journal_is_replicated_from_every_member() {
     let folder = Folder::new();
     let entry = vec![7; LARGE_BYTES];
-    for (_, group) in &groups(&folder, 3) {
+    for (_, group) in &groups(&folder, 3, || recorder(Behaviour::default()).0) {
         let (callback, receiver) = callback();
         group.propose(&entry).on_complete(callback).expect("the proposal is accepted");
         let completion = receiver.recv_timeout(TIMEOUT).expect("every proposal completes");
@@ -48,7 +49,8 @@ fn an_entry_larger_than_the_journal_is_replicated_from_every_member() {
 #[test]
 fn a_burst_larger_than_the_journal_waits_and_is_not_refused() {
     let folder = Folder::new();
-    let groups = groups(&folder, 1);
+    // A state that kept the entries would be saved again each time that the journal is full.
+    let groups = groups(&folder, 1, || Forgetful.into());
     let count = 200;
     let entry_bytes = 1 << 20;
     let data = vec![7; count * entry_bytes];

@@ -123,6 +123,23 @@ pub struct Behaviour {
     pub before_open: Option<Hook>,
 }
 
+/// A state that stays small.
+pub struct Forgetful;
+
+impl StateMachine for Forgetful {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Ok(vec![Bytes::new(); entries.len()])
+    }
+
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(writer.write_all(b"state")?)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(reader.read_exact(&mut [0; 5])?)
+    }
+}
+
 /// A state machine that keeps all applied entries in memory. The result of an entry is
 /// the entry itself.
 pub struct Recorder {
