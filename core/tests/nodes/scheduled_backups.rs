@@ -389,6 +389,7 @@ fn archives_that_hang_are_named_and_do_not_stop_the_backups_into_another() {
 #[test]
 fn a_leader_whose_state_a_skip_replaces_goes_on_with_backups_in_the_same_term() {
     let folder = Folder::new();
+    folder.halve_election_timeout();
     let archive = open_archive(&folder.node(9));
     let poisoned: Arc<[AtomicBool; 4]> = Arc::default();
     let on_disk = || Behaviour { kind: MachineKind::OnDisk, ..Behaviour::default() };

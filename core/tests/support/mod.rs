@@ -71,6 +71,11 @@ impl Folder {
         self.election_ticks.store(SHORT_ELECTION_TICKS, Ordering::Relaxed);
     }
 
+    /// For a test that waits for two election timeouts, but must keep its leader.
+    pub fn halve_election_timeout(&self) {
+        self.election_ticks.store(LONG_ELECTION_TICKS / 2, Ordering::Relaxed);
+    }
+
     pub fn node(&self, node_id: u64) -> PathBuf {
         self.path.join(format!("node-{node_id}"))
     }
