@@ -92,7 +92,7 @@ test-long: ## the tests that take too long for .ci/run
 test-%: ## one part of the tests; `tests/run` lists them
 	$(call run-tests,$*)
 
-lint: ## formatting, clippy, the C boundary, names, licences
+lint: ## formatting, linters, types, the C boundary, names, licences
 	$(call run-tests,lint)
 
 SEED ?= 1
