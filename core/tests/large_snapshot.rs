@@ -92,7 +92,7 @@ impl RequestHandler for Bulky {
                 reply.send(Ok(vec![Ok(Bytes::new()); entries.len()]))
             }
             Request::Sync(reply) => reply.send(Ok(())),
-            Request::Query(..) => unreachable!(),
+            Request::Query(..) | Request::Evaluate(..) => unreachable!(),
             Request::PrepareSnapshot(reply) => reply.send(Ok(View.into_saver())),
             Request::SaveSnapshot(mut writer, reply) => {
                 reply.send(write_state(&mut *writer).map(|()| writer.finish()))

@@ -44,7 +44,10 @@ impl RequestHandler for Generated {
                 std::io::copy(&mut reader, &mut std::io::sink()).unwrap();
                 reply.send(Ok(()))
             }
-            Request::Sync(_) | Request::SaveSnapshot(..) | Request::Query(..) => unreachable!(),
+            Request::Sync(_)
+            | Request::SaveSnapshot(..)
+            | Request::Query(..)
+            | Request::Evaluate(..) => unreachable!(),
         }
     }
 }

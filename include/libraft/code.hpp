@@ -118,12 +118,15 @@ enum class Code : std::int32_t {
   sync_failed = LIBRAFT_ERR_SYNC_FAILED,
   /// `query` failed, or the state machine has none. The group continues.
   query_failed = LIBRAFT_ERR_QUERY_FAILED,
-  /// `apply` has refused the entry, on every member. The message is the program's. The group
-  /// continues.
+  /// `apply` has refused the entry, on every member, or `evaluate` the request. The message is the
+  /// program's. The group continues.
   entry_refused = LIBRAFT_ERR_ENTRY_REFUSED,
   /// An entry with this idempotency key has reached `apply`, but this member no longer has its
   /// result. The entry was not applied again. Read the state to learn what it did.
   already_applied = LIBRAFT_ERR_ALREADY_APPLIED,
+  /// `evaluate` failed for the request or did not return in time, or two leaders have died with it.
+  /// The same request would probably do so again. The group continues.
+  evaluate_failed = LIBRAFT_ERR_EVALUATE_FAILED,
   /// The address to listen on is in use.
   address_in_use = LIBRAFT_ERR_ADDRESS_IN_USE,
   /// An address has the wrong form, or its host name cannot be resolved.
@@ -149,7 +152,7 @@ enum class Code : std::int32_t {
   quota_exceeded = LIBRAFT_ERR_QUOTA_EXCEEDED,
   /// The lease has expired or was revoked, or its holder could not renew it in time.
   lease_lost = LIBRAFT_ERR_LEASE_LOST,
-  /// The idempotency key was already used for a different transaction.
+  /// The idempotency key was already used for a different proposal or transaction.
   idempotency_conflict = LIBRAFT_ERR_IDEMPOTENCY_CONFLICT,
   /// The library panicked, which is a defect. The call failed, or the group is out of service.
   /// Please report it.

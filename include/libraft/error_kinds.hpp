@@ -54,7 +54,7 @@ class ClosedError final : public Error {
 /// The program's state machine failed. Correct it, and restart the group if it has stopped.
 /// `outcome` says whether the call may have taken effect. Codes: Code::apply_failed,
 /// Code::open_failed, Code::machine_ahead, Code::save_failed, Code::restore_failed,
-/// Code::sync_failed, Code::query_failed.
+/// Code::sync_failed, Code::query_failed, Code::evaluate_failed.
 class StateMachineError final : public Error {
  public:
   explicit StateMachineError(Error error) : Error(std::move(error)) {}
@@ -142,6 +142,7 @@ class RefusedError final : public Error {
     case Code::restore_failed:
     case Code::sync_failed:
     case Code::query_failed:
+    case Code::evaluate_failed:
       throw StateMachineError(error);
     case Code::io:
     case Code::corrupted:

@@ -455,10 +455,13 @@ async fn repeat_keyed(
 
 /// Whether another attempt is safe, and may succeed later or on another member.
 pub(super) fn may_pass(error: &Error) -> bool {
-    use Code::{NewerFormat, NoSpace, PermissionDenied, QueryFailed};
+    use Code::{EvaluateFailed, NewerFormat, NoSpace, PermissionDenied, QueryFailed};
     (error.outcome == Outcome::Rejected || is_on(Bug::RepeatAProposalThatMayBeApplied))
         && !matches!(error.kind(), ErrorKind::Usage | ErrorKind::Internal)
-        && !matches!(error.code, NewerFormat | NoSpace | PermissionDenied | QueryFailed)
+        && !matches!(
+            error.code,
+            EvaluateFailed | NewerFormat | NoSpace | PermissionDenied | QueryFailed
+        )
 }
 
 fn default_timeout() -> Duration {

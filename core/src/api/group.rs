@@ -409,6 +409,15 @@ impl Group {
         })
     }
 
+    /// Experimental: sets the state machine's alarm, as [`Alarm::wake_at`] does.
+    ///
+    /// [`Alarm::wake_at`]: crate::machine::Alarm::wake_at
+    pub fn wake_at(&self, time_ms: impl Into<Option<u64>>) -> Result<()> {
+        self.node.check_process()?;
+        self.handle.alarm.wake_at(time_ms);
+        Ok(())
+    }
+
     /// The status of the group's replica on this node. Also works after the group was stopped.
     pub fn status(&self) -> Result<GroupStatus> {
         self.node.check_process()?;
@@ -556,7 +565,7 @@ impl Group {
             key,
             ticks,
             expected_term,
-            idempotency_key.map(Box::new),
+            idempotency_key.map(|key| Box::new(self.with_digest(key, data))),
             once(data),
             once(call),
         );

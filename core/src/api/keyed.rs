@@ -46,9 +46,8 @@ impl KeyedCall {
         if given.is_empty() {
             return Err(Error::rejected(Code::InvalidArgument, "`idempotency_key` is empty"));
         }
-        let mut digest = [0; 16];
-        digest.copy_from_slice(&blake3::hash(given).as_bytes()[..16]);
-        Ok(call(EntryKey { id: u128::from_le_bytes(digest), sequence: 0, begun_after: 0 }, None))
+        let id = u128::from_le_bytes(hash_start(given));
+        Ok(call(EntryKey { id, sequence: 0, begun_after: 0, digest: 0 }, None))
     }
 
     pub fn is_unknown(&self) -> bool {
@@ -100,6 +99,11 @@ impl KeyedCall {
     }
 }
 
+fn hash_start<const N: usize>(bytes: &[u8]) -> [u8; N] {
+    let hash = blake3::hash(bytes);
+    std::array::from_fn(|position| hash.as_bytes()[position])
+}
+
 impl Drop for KeyedCall {
     fn drop(&mut self) {
         if let Some(pool) = &self.pool {
@@ -121,6 +125,17 @@ struct MemberCall {
 struct PausedCall<'a>(&'a Group, usize);
 
 impl Group {
+    /// Adds the digest of a call to the key that a program has given it. A generated key is never
+    /// used for another call with the same sequence number, and so needs none.
+    pub(super) fn with_digest(&self, key: EntryKey, data: &[u8]) -> EntryKey {
+        if key.sequence != 0 {
+            return key;
+        }
+        let identity = self.handle.call_identity.and_then(|identity| identity(data));
+        let digest = u64::from_le_bytes(hash_start(identity.as_deref().unwrap_or(data)));
+        EntryKey { digest: digest.max(1), ..key }
+    }
+
     /// Most calls end with their first attempt, and so need no task.
     pub(super) fn submit_keyed(
         &self,

@@ -278,6 +278,23 @@ bugs! {
     QueryWithoutAReadIndex,
     /// The next request begins although the program has not answered a query yet.
     ApplyBesideAQuery,
+    /// A key that comes with other bytes counts as a repetition of its first call.
+    AnswerAnotherCallOfAKey,
+    /// A state on disk that is behind its stored keys gets the entries that they have withheld.
+    ApplyWhatTheKeysHaveWithheld,
+
+    // Requests and effects.
+    /// A leader calls `evaluate` although it has not applied all of its log.
+    EvaluateAheadOfTheState,
+    /// An effect is appended although the log has grown, or the term has changed, since `evaluate`
+    /// began.
+    AppendAStaleEffect,
+    /// The leader's own callers get their results when the effect is appended.
+    AnswerBeforeTheEffectCommits,
+    /// Two requests with the same idempotency key are evaluated in one batch.
+    EvaluateAKeyTwiceInABatch,
+    /// The effects that were computed from a skipped entry are applied.
+    ApplyWhatFollowsFromASkippedEntry,
 
     // The store.
     /// A linearizable read of a range returns what the member has applied, without a read index.

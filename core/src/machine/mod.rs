@@ -21,7 +21,8 @@
 //!   process neither starts nor deletes it, and the directory stays locked until the process ends.
 //!   So it is after a factory's `delete` has failed asynchronously.
 //! - A failed save is repeated. So is a synchronous restore that could not read its snapshot.
-//! - A failed `query` fails only its call.
+//! - A failed `query` fails only its call, and a failed `evaluate` only a request, unless the error
+//!   is a [fault of the host](MachineError::host_fault).
 
 use std::cell::Cell;
 use std::fmt;
@@ -35,7 +36,9 @@ use crate::deliberate::{Bug, is_on};
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::Index;
 
+pub(crate) mod alarm;
 pub(crate) mod cancellable;
+pub(crate) mod evaluation;
 pub mod folder;
 pub(crate) mod lent;
 mod query_handler;
@@ -43,13 +46,15 @@ mod request;
 mod snapshot_reader;
 mod traits;
 
+pub use alarm::Alarm;
+pub use evaluation::{Batch, Evaluation};
 pub use query_handler::QueryHandler;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use request::{AnyReply, Argument, RequestKind};
 pub use request::{Request, RequestHandler, SnapshotSaver, StateGuard};
 pub use snapshot_reader::{SnapshotInfo, SnapshotReader};
-pub(crate) use traits::ThreadPool;
+pub(crate) use traits::{CallIdentity, ThreadPool};
 pub use traits::{
     ConcurrentStateMachine, Machine, OnDiskStateMachine, PreparedSnapshot, StateMachine,
 };
@@ -70,19 +75,33 @@ pub enum MachineKind {
 }
 
 /// Why a callback failed. The group then stops on this node, and its error contains the message. If
-/// a snapshot could not be prepared or saved, or a query answered, only that fails.
+/// a snapshot could not be prepared or saved, a query answered, or a request evaluated, only that
+/// fails.
 #[derive(Clone, Debug)]
 pub struct MachineError {
     /// What went wrong, for the error of the group and the log.
     pub message: String,
     is_synchronous: bool,
+    pub(crate) is_host_fault: bool,
 }
 
 impl MachineError {
     /// An error with this text. Use `.map_err(MachineError::new)?` where `?` alone does not
     /// compile: for strings, boxed errors and `anyhow::Error`.
     pub fn new(message: impl fmt::Display) -> MachineError {
-        MachineError { message: message.to_string(), is_synchronous: false }
+        MachineError { message: message.to_string(), is_synchronous: false, is_host_fault: false }
+    }
+
+    /// Experimental: an error of `evaluate` for which this host is to blame, and not the request,
+    /// such as a full disk. The group stops on this node as if `apply` had failed, and the next
+    /// leader evaluates the requests.
+    pub fn host_fault(message: impl fmt::Display) -> MachineError {
+        MachineError { is_host_fault: true, ..MachineError::new(message) }
+    }
+
+    /// The answer of a state machine that has turned on `evaluate`, and lacks it.
+    pub fn no_evaluate() -> MachineError {
+        MachineError::new("the state machine has no `evaluate`")
     }
 
     /// The answer of a state machine that takes no queries.

@@ -9,8 +9,8 @@ use bytes::Bytes;
 
 use super::cancellable::Cancellable;
 use super::{
-    AppliedEntry, Apply, Caller, EntryResult, MachineError, MachineKind, Opened, QueryHandler,
-    Reply, Saved, SnapshotReader, SnapshotWriter,
+    Alarm, AppliedEntry, Apply, Batch, Caller, EntryResult, Evaluation, MachineError, MachineKind,
+    Opened, QueryHandler, Reply, Saved, SnapshotReader, SnapshotWriter,
 };
 use crate::types::cancellation::Cancellation;
 
@@ -34,6 +34,8 @@ pub enum Request {
     RestoreSnapshot(SnapshotReader, Reply<()>),
     /// For every kind that has no [`QueryHandler`]. See [`MachineError::no_query`].
     Query(Bytes, Reply<Bytes>),
+    /// Experimental: for every kind, if [`RequestHandler::evaluates_from`] says so.
+    Evaluate(Batch, Reply<Evaluation>),
 }
 
 impl fmt::Debug for Request {
@@ -48,6 +50,7 @@ impl fmt::Debug for Request {
                 write!(f, "RestoreSnapshot({:?})", reader.info())
             }
             Request::Query(..) => f.write_str("Query"),
+            Request::Evaluate(batch, _) => write!(f, "Evaluate({batch:?})"),
         }
     }
 }
@@ -61,8 +64,8 @@ pub trait RequestHandler: Send + 'static {
     /// The kind, which decides what requests are sent. Asked once, when the group starts.
     fn kind(&self) -> MachineKind;
 
-    /// Whether `handle` takes only microseconds for [`Request::Apply`], and never blocks. An
-    /// event loop of the node then calls it directly.
+    /// Whether `handle` takes only microseconds for [`Request::Apply`] and [`Request::Evaluate`],
+    /// and never blocks. An event loop of the node then calls it directly.
     fn quick(&self) -> bool {
         false
     }
@@ -77,6 +80,16 @@ pub trait RequestHandler: Send + 'static {
     /// See [`ConcurrentStateMachine::concurrent_queries`](super::ConcurrentStateMachine). The kind
     /// [`MachineKind::InMemory`] must have none.
     fn concurrent_queries(&self) -> Option<QueryHandler> {
+        None
+    }
+
+    /// See [`StateMachine::evaluates_from`](super::StateMachine::evaluates_from).
+    fn evaluates_from(&self) -> Option<u64> {
+        None
+    }
+
+    /// See [`StateMachine::alarm`](super::StateMachine::alarm).
+    fn alarm(&self) -> Option<Alarm> {
         None
     }
 
@@ -133,6 +146,7 @@ pub enum RequestKind {
     SaveSnapshot = 5,
     RestoreSnapshot = 6,
     Query = 7,
+    Evaluate = 8,
 }
 
 impl RequestKind {
@@ -146,6 +160,7 @@ impl RequestKind {
             RequestKind::SaveSnapshot => "save_snapshot",
             RequestKind::RestoreSnapshot => "restore_snapshot",
             RequestKind::Query => "query",
+            RequestKind::Evaluate => "evaluate",
         }
     }
 }
@@ -158,6 +173,7 @@ pub enum Argument {
     Writer(Box<dyn SnapshotWriter>),
     Reader(SnapshotReader),
     Data(Bytes),
+    Batch(Batch),
 }
 
 /// The reply of a request of any kind. A binding keeps it until the program has answered.
@@ -167,6 +183,7 @@ pub enum AnyReply {
     Applied(Reply<Vec<EntryResult>>),
     Prepared(Reply<Box<dyn SnapshotSaver>>),
     Queried(Reply<Bytes>),
+    Evaluated(Reply<Evaluation>),
     /// The answer has no value.
     Done(Reply<()>),
 }
@@ -191,6 +208,7 @@ impl Request {
                 Request::RestoreSnapshot(reader, reply.cancelled_by(by).of_caller(caller))
             }
             Request::Query(data, reply) => Request::Query(data, reply.cancelled_by(by)),
+            Request::Evaluate(batch, reply) => Request::Evaluate(batch, reply.cancelled_by(by)),
         }
     }
 
@@ -217,6 +235,9 @@ impl Request {
             Request::Query(data, reply) => {
                 (RequestKind::Query, Argument::Data(data), AnyReply::Queried(reply))
             }
+            Request::Evaluate(batch, reply) => {
+                (RequestKind::Evaluate, Argument::Batch(batch), AnyReply::Evaluated(reply))
+            }
         }
     }
 }
@@ -228,6 +249,7 @@ impl AnyReply {
             AnyReply::Applied(reply) => reply.cancellation(),
             AnyReply::Prepared(reply) => reply.cancellation(),
             AnyReply::Queried(reply) => reply.cancellation(),
+            AnyReply::Evaluated(reply) => reply.cancellation(),
             AnyReply::Done(reply) => reply.cancellation(),
         }
     }
@@ -238,6 +260,7 @@ impl AnyReply {
             AnyReply::Applied(reply) => reply.send(Err(error)),
             AnyReply::Prepared(reply) => reply.send(Err(error)),
             AnyReply::Queried(reply) => reply.send(Err(error)),
+            AnyReply::Evaluated(reply) => reply.send(Err(error)),
             AnyReply::Done(reply) => reply.send(Err(error)),
         }
     }

@@ -7,9 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 
 use super::{
-    AppliedEntry, Apply, EntryResult, IntoEntryResult, MachineError, MachineKind, MachineResult,
-    Opened, QueryHandler, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver,
-    SnapshotWriter,
+    Alarm, AppliedEntry, Apply, Batch, EntryResult, Evaluation, IntoEntryResult, MachineError,
+    MachineKind, MachineResult, Opened, QueryHandler, Reply, Request, RequestHandler, Saved,
+    SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
 use crate::types::ids::Index;
 
@@ -21,8 +21,8 @@ use crate::types::ids::Index;
 ///
 /// **Threads**: the library's apply threads call the methods, one call at a time.
 ///
-/// **Panics**: a panic counts as an error of the method, and, except in `query`, of every later
-/// call.
+/// **Panics**: a panic counts as an error of the method, and, except in `query` and `evaluate`, of
+/// every later call.
 ///
 /// **Refusals**: one that refuses entries implements `StateMachine<EntryResult>`, and starts as
 /// [`Machine::in_memory`]. The other two traits have the same parameter.
@@ -76,9 +76,39 @@ pub trait StateMachine<R: IntoEntryResult = Bytes>: Send + 'static {
         Err(MachineError::no_query())
     }
 
-    /// Whether `apply` takes microseconds and never blocks. An event loop then calls it directly,
-    /// which saves a thread switch. Other groups may apply at the same time. Asked once, when
-    /// the group starts.
+    /// Experimental: turns on [`evaluate`](StateMachine::evaluate), from this `machine_version` of
+    /// the group on. A new program returns `Some(0)`. One whose group has had commands returns a
+    /// higher version than theirs, and its `apply` tells the two kinds of entry apart by
+    /// [`AppliedEntry::is_effect`]. Asked once, when the group starts.
+    fn evaluates_from(&self) -> Option<u64> {
+        None
+    }
+
+    /// Experimental: turns proposals, which are then *requests*, into results and one *effect*.
+    /// `apply` gets the effect on every member, on the very state that it was computed from. Its
+    /// result there is ignored, and a refusal counts as an error. The callers get their results
+    /// once the effect is committed and applied.
+    ///
+    /// It runs on the leader alone, for one batch at a time. It must change nothing, and may use
+    /// clocks, chance and any library. A request must see the changes of those before it in the
+    /// batch: if that is hard, answer only the first. A request may be evaluated again, but at
+    /// most one evaluation takes effect.
+    ///
+    /// After an error or a panic, or if the effect and the results exceed `proposal_bytes_max`,
+    /// the library tries fewer requests. It rejects a single one, with `EvaluateFailed` or
+    /// `TooLarge`. See also [`MachineError::host_fault`] and `evaluate_timeout_ms`.
+    fn evaluate(&self, _batch: &Batch) -> MachineResult<Evaluation> {
+        Err(MachineError::no_evaluate())
+    }
+
+    /// Experimental: the alarm with which it asks to be woken. Asked once, when the group starts.
+    fn alarm(&self) -> Option<Alarm> {
+        None
+    }
+
+    /// Whether `apply` and `evaluate` take microseconds and never block. An event loop then calls
+    /// them directly, which saves a thread switch. Other groups may apply at the same time. Asked
+    /// once, when the group starts.
     fn quick(&self) -> bool {
         false
     }
@@ -111,6 +141,21 @@ pub trait ConcurrentStateMachine<R: IntoEntryResult = Bytes>: Send + 'static {
     /// Lets queries run beside `apply`: the handler then gets them in place of `query`. Asked once,
     /// when the group starts.
     fn concurrent_queries(&self) -> Option<QueryHandler> {
+        None
+    }
+
+    /// See [`StateMachine::evaluates_from`].
+    fn evaluates_from(&self) -> Option<u64> {
+        None
+    }
+
+    /// See [`StateMachine::evaluate`].
+    fn evaluate(&self, _batch: &Batch) -> MachineResult<Evaluation> {
+        Err(MachineError::no_evaluate())
+    }
+
+    /// See [`StateMachine::alarm`].
+    fn alarm(&self) -> Option<Alarm> {
         None
     }
 
@@ -182,6 +227,21 @@ pub trait OnDiskStateMachine<R: IntoEntryResult = Bytes>: Send + 'static {
         None
     }
 
+    /// See [`StateMachine::evaluates_from`].
+    fn evaluates_from(&self) -> Option<u64> {
+        None
+    }
+
+    /// See [`StateMachine::evaluate`].
+    fn evaluate(&self, _batch: &Batch) -> MachineResult<Evaluation> {
+        Err(MachineError::no_evaluate())
+    }
+
+    /// See [`StateMachine::alarm`].
+    fn alarm(&self) -> Option<Alarm> {
+        None
+    }
+
     /// See [`StateMachine::quick`].
     fn quick(&self) -> bool {
         false
@@ -215,7 +275,11 @@ pub struct Machine {
     pub(crate) handler: Box<dyn RequestHandler>,
     pub(crate) pool: ThreadPool,
     pub(crate) is_private: bool,
+    pub(crate) call_identity: Option<CallIdentity>,
 }
+
+/// See `Machine::with_call_identity`.
+pub(crate) type CallIdentity = fn(&[u8]) -> Option<Vec<u8>>;
 
 /// The threads that call a state machine.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -264,7 +328,8 @@ impl Machine {
 
     /// A state machine of any kind that may answer later, from another thread or a task.
     pub fn deferred(handler: impl RequestHandler) -> Machine {
-        Machine { handler: Box::new(handler), pool: ThreadPool::Common, is_private: false }
+        let handler = Box::new(handler);
+        Machine { handler, pool: ThreadPool::Common, is_private: false, call_identity: None }
     }
 
     /// Has its callbacks run on threads that only such state machines share, so that slow or
@@ -279,6 +344,15 @@ impl Machine {
         /// catalog do. Clients then reach it only through `Node::add_client_handler`.
         fn private(self) -> Machine {
             Machine { is_private: true, ..self }
+        }
+    }
+
+    internal! {
+        /// Two proposals with one idempotency key are the same call if `identity` gives the same
+        /// bytes for both. With `None`, all bytes of a proposal count. The log keeps a digest of
+        /// the result, so it must be the same in every release and language. It runs on any thread.
+        fn with_call_identity(self, identity: fn(&[u8]) -> Option<Vec<u8>>) -> Machine {
+            Machine { call_identity: Some(identity), ..self }
         }
     }
 
@@ -354,6 +428,14 @@ impl<M: StateMachine<R>, R: IntoEntryResult> RequestHandler for InMemory<M, R> {
         self.0.machine.quick()
     }
 
+    fn evaluates_from(&self) -> Option<u64> {
+        self.0.machine.evaluates_from()
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.0.machine.alarm()
+    }
+
     fn restores_asynchronously(&self) -> bool {
         false
     }
@@ -374,6 +456,7 @@ impl<M: StateMachine<R>, R: IntoEntryResult> RequestHandler for InMemory<M, R> {
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
             Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
+            Request::Evaluate(batch, reply) => reply.send(machine.read(|m| m.evaluate(&batch))),
             Request::Sync(_) | Request::PrepareSnapshot(_) => refuse(request),
         }
     }
@@ -394,6 +477,14 @@ impl<M: ConcurrentStateMachine<R>, R: IntoEntryResult> RequestHandler for Concur
         self.0.machine.quick()
     }
 
+    fn evaluates_from(&self) -> Option<u64> {
+        self.0.machine.evaluates_from()
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.0.machine.alarm()
+    }
+
     fn restores_asynchronously(&self) -> bool {
         false
     }
@@ -412,6 +503,7 @@ impl<M: ConcurrentStateMachine<R>, R: IntoEntryResult> RequestHandler for Concur
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
             Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
+            Request::Evaluate(batch, reply) => reply.send(machine.read(|m| m.evaluate(&batch))),
             Request::Sync(_) | Request::SaveSnapshot(..) => refuse(request),
         }
     }
@@ -430,6 +522,14 @@ impl<M: OnDiskStateMachine<R>, R: IntoEntryResult> RequestHandler for OnDisk<M, 
 
     fn quick(&self) -> bool {
         self.0.machine.quick()
+    }
+
+    fn evaluates_from(&self) -> Option<u64> {
+        self.0.machine.evaluates_from()
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.0.machine.alarm()
     }
 
     fn restores_asynchronously(&self) -> bool {
@@ -453,6 +553,7 @@ impl<M: OnDiskStateMachine<R>, R: IntoEntryResult> RequestHandler for OnDisk<M, 
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
             Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
+            Request::Evaluate(batch, reply) => reply.send(machine.read(|m| m.evaluate(&batch))),
             Request::SaveSnapshot(..) => refuse(request),
         }
     }

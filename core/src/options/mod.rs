@@ -257,7 +257,7 @@ pub struct GroupOptions {
     /// refuses further members, and does not start if it has any. To grow such a group, start it
     /// without a list.
     pub initial_members: Vec<InitialMember>,
-    /// The maximum size of a proposal.
+    /// The maximum size of a proposal, and of an effect of `evaluate` together with its results.
     pub proposal_bytes_max: u64,
     /// How many bytes of this node's proposals may be pending. Above that, calls fail with
     /// [`Code::Busy`]. Below it, they wait in a queue while the group is overloaded.
@@ -386,6 +386,9 @@ pub struct GroupOptions {
     /// The client key for `join`, with the role admin, or the path of a file that has it. By
     /// default, one is derived from `cluster_key`.
     pub join_key: String,
+    /// Experimental: how long one call of `evaluate` may take. After that, its requests fail with
+    /// [`Code::EvaluateFailed`], and the leader hands over.
+    pub evaluate_timeout_ms: u64,
 }
 
 /// Keys must not appear in logs, so this shows only what identifies the group.
@@ -454,6 +457,7 @@ impl Default for GroupOptions {
             join: Vec::new(),
             join_voters: 3,
             join_key: String::new(),
+            evaluate_timeout_ms: 5_000,
         }
     }
 }
@@ -507,6 +511,7 @@ ranges!(GroupOptions {
     retained_backup_days: 0..=100_000,
     store_cache_bytes: 1 << 20..=1 << 40,
     join_voters: 0..=64,
+    evaluate_timeout_ms: 1..=DAY_MS,
 });
 
 const ID_MAX: u64 = (1 << 62) - 1;

@@ -7,6 +7,7 @@ use super::data::options::ReplicaOptions;
 use super::outbox::{Outbox, Ticket};
 use crate::log::Record;
 use crate::machine::MachineKind;
+use crate::machine::alarm::NEVER;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage, PeerRefusal};
 
@@ -17,6 +18,10 @@ pub struct Context<C> {
     pub meta: Meta,
     pub outbox: Outbox<C>,
     pub shares: MemoryShares,
+    /// The Unix time and the state machine's alarm, in milliseconds, as the driver last gave them.
+    /// Entries carry the time, but consensus never depends on it.
+    pub time_ms: u64,
+    pub wake_at_ms: u64,
     dropped_messages: u64,
     refusals_sent: u64,
 }
@@ -28,6 +33,8 @@ impl<C> Context<C> {
             meta: Meta::new(options.incarnation),
             outbox: Outbox::new(),
             shares: MemoryShares::UNLIMITED,
+            time_ms: 0,
+            wake_at_ms: NEVER,
             dropped_messages: 0,
             refusals_sent: 0,
             options,

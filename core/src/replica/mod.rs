@@ -20,14 +20,16 @@
 //!    leader's entries do not wait: they go to the followers while it writes them to its own disk
 //!    (Raft thesis, section 10.2.1).
 //! 3. Pass `work` to the state machine, strictly in order, and step one event with the answer to
-//!    each piece: [`ReplicaEvent::Applied`], [`ReplicaEvent::SnapshotTaken`],
-//!    [`ReplicaEvent::Restored`] or [`ReplicaEvent::SnapshotSent`].
+//!    each piece: [`ReplicaEvent::Applied`], [`ReplicaEvent::Evaluated`],
+//!    [`ReplicaEvent::SnapshotTaken`], [`ReplicaEvent::Restored`] or
+//!    [`ReplicaEvent::SnapshotSent`].
 //! 4. Deliver `completions` to the callers. Each call appears exactly once.
 //! 5. Start `reads` and `send_snapshots`, and answer each with [`ReplicaEvent::EntriesRead`] or
 //!    [`ReplicaEvent::SnapshotSent`]. Connect to `peers` if they changed. Report `group_events` to
 //!    the listener.
 //!
-//! The driver must also step [`ReplicaEvent::Tick`] at a fixed interval,
+//! The driver must also call [`Replica::set_time`] before each drain, and step
+//! [`ReplicaEvent::Tick`] at a fixed interval,
 //! [`ReplicaEvent::MachineOpened`] once, when the state machine is open, and
 //! [`ReplicaEvent::Message`] for every message of a peer. It should step [`ReplicaEvent::NotSent`]
 //! for a message that it had to drop: the proposals in it can then be sent again. If the log or the
@@ -84,7 +86,7 @@
 //! | `members/` | the phase, the members and their changes, formation, removal, returns, recovery |
 //! | `machine/` | the state machine's status and queue, restores, skips and comparisons |
 //! | `snapshots/` | when to take a snapshot, compaction, and transfers to other members |
-//! | `calls/` | proposals, forwarding, reads and backpressure |
+//! | `calls/` | proposals, forwarding, evaluation, wake-ups, reads and backpressure |
 //! | `health/` | problems, reports, the status, leadership transfer, failover, and sleep |
 //! | `start.rs` | the first state of the parts, from the log or for a new group |
 //! | `core/` | [`Replica`]: which part gets each event, and the order in which the parts run |
@@ -99,6 +101,7 @@
 //! | `calls/pending.rs` | the call waits until it completes |
 //! | `calls/proposing.rs` | the proposal leaves: into raft-rs, or to the leader |
 //! | `data/entry.rs` | its payload becomes the data of an entry |
+//! | `calls/evaluation.rs` | or it is a request, and a batch of them becomes one entry |
 //! | `consensus/ready.rs` | the entry goes to the log and to the followers |
 //! | `machine/queue.rs` | the committed entry goes to the state machine |
 //! | `calls/mod.rs` | its result completes the call |
@@ -121,14 +124,19 @@ mod tests;
 
 pub use self::core::Replica;
 pub(crate) use self::data::applied_log::AppliedLog;
+pub use self::data::batch_entry::{AnsweredRequest, BatchEntry, RequestAnswer};
 pub use self::data::conf_change::ConfChange;
-pub use self::data::effect::{BATCH_ENTRIES_MAX, Effects, Fetch, MachineWork, SendSnapshot};
-pub use self::data::entry::{BLOCK_BYTES, KeyTick, Payload, ProposalId, key_of, payload_of};
+pub use self::data::effect::{
+    ApplyWork, BATCH_ENTRIES_MAX, Effects, Fetch, MachineWork, SendSnapshot,
+};
+pub use self::data::entry::{
+    BLOCK_BYTES, Command, EntryContent, KeyTick, Payload, ProposalId, key_of, payload_of,
+};
 pub use self::data::event::{
     ChangeRequest, DialFailures, ReplicaEvent, SilentNodes, StateHash, WantedRoom,
 };
 pub use self::data::held_log::{HeldLog, LogPart};
-pub use self::data::key_table::StoredKeys;
+pub use self::data::key_table::KeyPlace;
 pub use self::data::membership::{ConfiguredRole, MachineVersion, MemberRecord, Membership};
 pub use self::data::memory::{GROUP_BYTES_MIN, MemoryShares, MemoryUsage, OversizedEntry};
 pub(crate) use self::data::meta::{Meta, restored_snapshot_id};
@@ -137,6 +145,7 @@ pub use self::data::sleep::{Liveness, NodeState, SleepTerms};
 pub use self::data::snapshot::{
     FORMATION_INDEX, Fetched, InitialState, SnapshotMeta, SnapshotTaken,
 };
+pub use self::data::stored_keys::{KeyedResults, SnapshotKeys, StoredKeys};
 pub use self::health::{ConditionKey, HealthCondition, StatusIndexes, StatusSummary};
 pub(crate) use self::machine::Replay;
 pub use self::machine::released_log::has_released_log;

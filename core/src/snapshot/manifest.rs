@@ -8,7 +8,7 @@ use prost::Message as _;
 
 use super::block::{Block, BlockHash};
 use super::files::{FILES_MAX, FileSet, PlacedFile};
-use crate::replica::{Membership, SnapshotMeta};
+use crate::replica::{Membership, SnapshotKeys, SnapshotMeta};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{FEATURE_LEVEL_FILES, GroupId, Index, NUMBER_LIMIT, Term, Uuid};
 use crate::types::storage::OBJECT_BYTES_MAX;
@@ -56,17 +56,22 @@ pub struct SnapshotPoint {
 /// A state that is about to be saved, and what belongs to it besides the state machine's part.
 #[derive(Clone, Debug)]
 pub struct StatePoint {
+    /// It lacks the length of the keys.
     pub point: SnapshotPoint,
-    /// The idempotency keys, encoded by the replica.
-    pub keys: Bytes,
+    pub keys: SnapshotKeys,
 }
 
 impl StatePoint {
-    pub fn new(group_id: GroupId, meta: SnapshotMeta, keys: Bytes) -> StatePoint {
+    pub fn new(group_id: GroupId, meta: SnapshotMeta, keys: SnapshotKeys) -> StatePoint {
         let SnapshotMeta { snapshot, index, term, membership } = meta;
-        let keys_bytes = keys.len() as u64;
-        let point = SnapshotPoint { group_id, snapshot, index, term, membership, keys_bytes };
+        let point = SnapshotPoint { group_id, snapshot, index, term, membership, keys_bytes: 0 };
         StatePoint { point, keys }
+    }
+
+    /// Encodes the keys. Call it when the state machine has reached this state.
+    pub fn encode(self) -> (SnapshotPoint, Bytes) {
+        let keys = self.keys.encode();
+        (SnapshotPoint { keys_bytes: keys.len() as u64, ..self.point }, keys)
     }
 }
 

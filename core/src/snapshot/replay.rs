@@ -18,6 +18,9 @@ use crate::types::message::AppliedEntry;
 const START_BYTES: usize = 16;
 /// An entry's index, term, version and length.
 const HEAD_BYTES: usize = 32;
+/// Bits of the length. The entry's time follows the length; its data is an effect.
+const HAS_TIME: u64 = 1 << 63;
+const IS_EFFECT: u64 = 1 << 62;
 /// A batch ends when it has this size.
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -27,8 +30,13 @@ pub(crate) fn encode_start(index: Index, term: Term) -> Vec<u8> {
 }
 
 pub(crate) fn encode_entry(entry: &AppliedEntry, encoded: &mut Vec<u8>) {
-    for number in [entry.index, entry.term, entry.machine_version, entry.data.len() as u64] {
+    let has_time = entry.time_ms != 0;
+    let bits = u64::from(has_time) * HAS_TIME + u64::from(entry.is_effect) * IS_EFFECT;
+    for number in [entry.index, entry.term, entry.machine_version, entry.data.len() as u64 | bits] {
         encoded.put_u64_le(number);
+    }
+    if has_time {
+        encoded.put_u64_le(entry.time_ms);
     }
     encoded.put_slice(&entry.data);
 }
@@ -71,13 +79,25 @@ impl ReplayReader {
             let mut head = [0; HEAD_BYTES];
             fill(reader, &mut head)?;
             let mut fields = &head[..];
-            let [index, term, machine_version, bytes] = [(); 4].map(|()| fields.get_u64_le());
+            let [index, term, machine_version, length] = [(); 4].map(|()| fields.get_u64_le());
+            let mut time = [0; 8];
+            if length & HAS_TIME != 0 {
+                fill(reader, &mut time)?;
+            }
+            let bytes = length & !(HAS_TIME | IS_EFFECT);
             if bytes > end.saturating_sub(reader.offset()) {
                 return Err(cut_short(reader));
             }
             let mut data = vec![0; bytes as usize];
             fill(reader, &mut data)?;
-            entries.push(AppliedEntry { index, term, machine_version, data: data.into() });
+            entries.push(AppliedEntry {
+                index,
+                term,
+                machine_version,
+                time_ms: u64::from_le_bytes(time),
+                is_effect: length & IS_EFFECT != 0,
+                data: data.into(),
+            });
         }
         Ok(entries)
     }

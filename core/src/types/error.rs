@@ -136,12 +136,15 @@ pub enum Code {
     SyncFailed = 506,
     /// `query` failed, or the state machine has none. The group continues.
     QueryFailed = 507,
-    /// `apply` has refused the entry, on every member. The message is the program's. The group
-    /// continues.
+    /// `apply` has refused the entry, on every member, or `evaluate` the request. The message is
+    /// the program's. The group continues.
     EntryRefused = 508,
     /// An entry with this idempotency key has reached `apply`, but this member no longer has its
     /// result. The entry was not applied again. Read the state to learn what it did.
     AlreadyApplied = 509,
+    /// `evaluate` failed for the request or did not return in time, or two leaders have died with
+    /// it. The same request would probably do so again. The group continues.
+    EvaluateFailed = 510,
 
     // 6xx: the network.
     /// The address to listen on is in use.
@@ -173,7 +176,7 @@ pub enum Code {
     QuotaExceeded = 803,
     /// The lease has expired or was revoked, or its holder could not renew it in time.
     LeaseLost = 804,
-    /// The idempotency key was already used for a different transaction.
+    /// The idempotency key was already used for a different proposal or transaction.
     IdempotencyConflict = 805,
 
     // 9xx: the library.
@@ -294,6 +297,13 @@ impl Error {
         let outcome = Outcome::Rejected;
         let message = redacted(message);
         Error { code, outcome, message, leader: None, problem: None }
+    }
+
+    /// The end of a request with which two leaders have died.
+    pub(crate) fn lost_leaders() -> Error {
+        let message = "two leaders have died or were cut off while they had this request, so it is \
+                       not sent again: it may be what makes `evaluate` crash";
+        Error::rejected(Code::EvaluateFailed, message)
     }
 
     /// The refusal of a change by hand in a group of a catalog.
@@ -441,6 +451,7 @@ impl Code {
         Code::QueryFailed,
         Code::EntryRefused,
         Code::AlreadyApplied,
+        Code::EvaluateFailed,
         Code::AddressInUse,
         Code::AddressInvalid,
         Code::Unreachable,
@@ -510,7 +521,8 @@ impl Code {
             | Code::SaveFailed
             | Code::RestoreFailed
             | Code::SyncFailed
-            | Code::QueryFailed => ErrorKind::StateMachine,
+            | Code::QueryFailed
+            | Code::EvaluateFailed => ErrorKind::StateMachine,
             Code::EntryRefused => ErrorKind::Refused,
             Code::Io
             | Code::Corrupted

@@ -33,7 +33,11 @@ pub const TERM_STEP_MAX: u64 = 1 << 32;
 /// The feature level of this build. Each addition to the log's records or to the messages between
 /// members raises it. A group uses an addition only once all its members understand it: see
 /// `docs/internals/formats.md`.
-pub const FEATURE_LEVEL: u32 = 2;
+pub const FEATURE_LEVEL: u32 = 3;
+/// The feature level from which entries have a time, and may hold effects.
+pub const FEATURE_LEVEL_EFFECTS: u32 = 3;
+/// The level from which an idempotency key has the digest of its call, and a snapshot its result.
+pub const FEATURE_LEVEL_DIGESTS: u32 = 3;
 /// The feature level from which a log may have idempotency keys.
 pub const FEATURE_LEVEL_KEYS: u32 = 2;
 /// The level from which a group's snapshots and backups may have compressed blocks.

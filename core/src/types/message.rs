@@ -313,13 +313,21 @@ pub struct AppliedEntry {
     /// The active version of the state machine, the same on all members: see `machine_version` in
     /// [`GroupOptions`](crate::GroupOptions).
     pub machine_version: u64,
-    /// The bytes that were proposed.
+    /// The leader's clock when it made the entry, in milliseconds since the Unix epoch: the same on
+    /// all members, and at each replay. It goes back if that clock does, or if the next leader's is
+    /// behind. It is 0 below feature level 3.
+    pub time_ms: u64,
+    /// Experimental: whether `data` is an effect of `evaluate`, and not a command.
+    pub is_effect: bool,
+    /// The bytes that were proposed, or the effect. It is empty only in the entry that `wake_at`
+    /// has asked for.
     pub data: Bytes,
 }
 
 impl AppliedEntry {
-    /// For tests of a state machine: an entry of term 1 and version 0.
+    /// For tests of a state machine: a command of term 1, version 0 and time 0.
     pub fn new(index: Index, data: impl Into<Bytes>) -> AppliedEntry {
-        AppliedEntry { index, term: 1, machine_version: 0, data: data.into() }
+        let data = data.into();
+        AppliedEntry { index, term: 1, machine_version: 0, time_ms: 0, is_effect: false, data }
     }
 }

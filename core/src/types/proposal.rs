@@ -12,7 +12,8 @@ use crate::types::ids::{Index, Term};
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct ProposeOptions {
     /// Makes the call safe to repeat, from any process: an entry whose key the group knows is not
-    /// applied, and its caller gets the first result. It is not empty.
+    /// applied, and its caller gets the first result. The same key with other bytes fails with
+    /// [`Code::IdempotencyConflict`]. It is not empty.
     pub idempotency_key: Option<Bytes>,
     /// Without an `idempotency_key`, the library generates one for this call. It then repeats the
     /// call through failovers until its timeout, and the entry is applied at most once.
@@ -58,4 +59,8 @@ pub struct EntryKey {
     /// An index that was committed before any attempt of the call that may be applied. 0 if no such
     /// attempt can precede this one in the log.
     pub begun_after: Index,
+    /// Tells apart the calls that have been given this key; 0 matches any. The member that takes
+    /// the call computes it, since only that knows the state machine.
+    #[serde(skip)]
+    pub digest: u64,
 }

@@ -78,6 +78,7 @@ fn name(request: &Request) -> &'static str {
         Request::Apply(_) => "apply",
         Request::Sync(_) => "sync",
         Request::Query(..) => "query",
+        Request::Evaluate(..) => "evaluate",
         Request::PrepareSnapshot(_) => "prepare",
         Request::SaveSnapshot(..) => "save",
         Request::RestoreSnapshot(..) => "restore",
@@ -95,6 +96,7 @@ pub fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
         }
         Request::Sync(reply) => reply.send(Ok(())),
         Request::Query(data, reply) => reply.send(Ok(data)),
+        Request::Evaluate(..) => unreachable!(),
         Request::PrepareSnapshot(reply) => reply.send(Ok(View(state.clone()).into_saver())),
         Request::SaveSnapshot(mut writer, reply) => {
             reply.send(write(state, &mut *writer).map(|()| writer.finish()))

@@ -324,7 +324,7 @@ fn the_leader_says_how_far_each_member_is_and_since_when_one_is_silent() {
         let all = members.iter().all(|m| (m.match_index, m.applied_index) == (last, last));
         all.then_some(())
     });
-    assert_eq!(status(&group).feature_level, 2, "a new group begins at the level of its members");
+    assert_eq!(status(&group).feature_level, 3, "a new group begins at the level of its members");
     let level = u64::from(FEATURE_LEVEL);
     assert!(group.members().unwrap().iter().all(|member| member.feature_level == level));
     away.node.close().wait().unwrap();

@@ -50,7 +50,8 @@ pub type libraft_node_tuning = *const c_char;
 
 /// The options of a group that are set by name: see TUNING.
 ///
-/// - `proposal_bytes_max`: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
+/// - `proposal_bytes_max`: The maximum size of a proposal, and of an effect of `evaluate` together
+///   with its results. By default 8 MiB; from 1 byte to 32 MiB.
 /// - `pending_bytes_max`: How many bytes of this node's proposals may be pending. Above that, calls
 ///   fail with LIBRAFT_ERR_BUSY. Below it, they wait in a queue while the group is overloaded. By
 ///   default 256 MiB; from 1 byte to 1 TiB.
@@ -125,6 +126,9 @@ pub type libraft_node_tuning = *const c_char;
 ///   By default 0.
 /// - `join_voters`: With `join`, the node becomes a voter if the group has fewer than this many.
 ///   Otherwise it stays a learner. By default 3; from 0 to 64.
+/// - `evaluate_timeout_ms`: Experimental: how long one call of `evaluate` may take. After that, its
+///   requests fail with LIBRAFT_ERR_EVALUATE_FAILED, and the leader hands over. By default 5 s;
+///   from 1 ms to 1 day.
 pub type libraft_group_tuning = *const c_char;
 
 /// The version of this header: 1000000 * major + 1000 * minor + patch.
@@ -281,13 +285,17 @@ pub const LIBRAFT_ERR_SYNC_FAILED: i32 = 506;
 /// `query` failed, or the state machine has none. The group continues.
 pub const LIBRAFT_ERR_QUERY_FAILED: i32 = 507;
 
-/// `apply` has refused the entry, on every member. The message is the program's. The group
-/// continues.
+/// `apply` has refused the entry, on every member, or `evaluate` the request. The message is
+/// the program's. The group continues.
 pub const LIBRAFT_ERR_ENTRY_REFUSED: i32 = 508;
 
 /// An entry with this idempotency key has reached `apply`, but this member no longer has its
 /// result. The entry was not applied again. Read the state to learn what it did.
 pub const LIBRAFT_ERR_ALREADY_APPLIED: i32 = 509;
+
+/// `evaluate` failed for the request or did not return in time, or two leaders have died with
+/// it. The same request would probably do so again. The group continues.
+pub const LIBRAFT_ERR_EVALUATE_FAILED: i32 = 510;
 
 /// The address to listen on is in use.
 pub const LIBRAFT_ERR_ADDRESS_IN_USE: i32 = 601;
@@ -325,7 +333,7 @@ pub const LIBRAFT_ERR_QUOTA_EXCEEDED: i32 = 803;
 /// The lease has expired or was revoked, or its holder could not renew it in time.
 pub const LIBRAFT_ERR_LEASE_LOST: i32 = 804;
 
-/// The idempotency key was already used for a different transaction.
+/// The idempotency key was already used for a different proposal or transaction.
 pub const LIBRAFT_ERR_IDEMPOTENCY_CONFLICT: i32 = 805;
 
 /// The library panicked, which is a defect. The call failed, or the group is out of service.
@@ -383,6 +391,7 @@ pub fn code_name(code: i32) -> &'static CStr {
         LIBRAFT_ERR_QUERY_FAILED => c"QUERY_FAILED",
         LIBRAFT_ERR_ENTRY_REFUSED => c"ENTRY_REFUSED",
         LIBRAFT_ERR_ALREADY_APPLIED => c"ALREADY_APPLIED",
+        LIBRAFT_ERR_EVALUATE_FAILED => c"EVALUATE_FAILED",
         LIBRAFT_ERR_ADDRESS_IN_USE => c"ADDRESS_IN_USE",
         LIBRAFT_ERR_ADDRESS_INVALID => c"ADDRESS_INVALID",
         LIBRAFT_ERR_UNREACHABLE => c"UNREACHABLE",

@@ -151,8 +151,8 @@ export const Code = {
   /** `query` failed, or the state machine has none. The group continues. */
   QUERY_FAILED: 'QUERY_FAILED',
   /**
-   * `apply` has refused the entry, on every member. The message is the program's. The group
-   * continues.
+   * `apply` has refused the entry, on every member, or `evaluate` the request. The message is the
+   * program's. The group continues.
    */
   ENTRY_REFUSED: 'ENTRY_REFUSED',
   /**
@@ -160,6 +160,11 @@ export const Code = {
    * result. The entry was not applied again. Read the state to learn what it did.
    */
   ALREADY_APPLIED: 'ALREADY_APPLIED',
+  /**
+   * `evaluate` failed for the request or did not return in time, or two leaders have died with it.
+   * The same request would probably do so again. The group continues.
+   */
+  EVALUATE_FAILED: 'EVALUATE_FAILED',
   /** The address to listen on is in use. */
   ADDRESS_IN_USE: 'ADDRESS_IN_USE',
   /** An address has the wrong form, or its host name cannot be resolved. */
@@ -191,7 +196,7 @@ export const Code = {
   QUOTA_EXCEEDED: 'QUOTA_EXCEEDED',
   /** The lease has expired or was revoked, or its holder could not renew it in time. */
   LEASE_LOST: 'LEASE_LOST',
-  /** The idempotency key was already used for a different transaction. */
+  /** The idempotency key was already used for a different proposal or transaction. */
   IDEMPOTENCY_CONFLICT: 'IDEMPOTENCY_CONFLICT',
   /**
    * The library panicked, which is a defect. The call failed, or the group is out of service.
@@ -252,6 +257,7 @@ export const NUMBERS: Record<Code, number> = {
   QUERY_FAILED: 507,
   ENTRY_REFUSED: 508,
   ALREADY_APPLIED: 509,
+  EVALUATE_FAILED: 510,
   ADDRESS_IN_USE: 601,
   ADDRESS_INVALID: 602,
   UNREACHABLE: 603,

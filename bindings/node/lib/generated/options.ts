@@ -220,7 +220,10 @@ export interface GroupOptions {
    * list.
    */
   initialMembers?: InitialMembers | undefined;
-  /** The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB. */
+  /**
+   * The maximum size of a proposal, and of an effect of `evaluate` together with its results. By
+   * default 8 MiB; from 1 byte to 32 MiB.
+   */
   proposalBytesMax?: number | undefined;
   /**
    * How many bytes of this node's proposals may be pending. Above that, calls fail with `BUSY`.
@@ -426,6 +429,11 @@ export interface GroupOptions {
    * one is derived from `clusterKey`.
    */
   joinKey?: string | undefined;
+  /**
+   * Experimental: how long one call of `evaluate` may take. After that, its requests fail with
+   * `EVALUATE_FAILED`, and the leader hands over. By default 5 s; from 1 ms to 1 day.
+   */
+  evaluateTimeoutMs?: number | undefined;
 }
 
 /** How a node authenticates itself: with cluster keys, or with a certificate. */
@@ -473,7 +481,8 @@ export interface ChangeOptions {
 export interface ProposeOptions {
   /**
    * Makes the call safe to repeat, from any process: an entry whose key the group knows is not
-   * applied, and its caller gets the first result. It is not empty.
+   * applied, and its caller gets the first result. The same key with other bytes fails with
+   * `IDEMPOTENCY_CONFLICT`. It is not empty.
    */
   idempotencyKey?: Bytes | undefined;
   /**

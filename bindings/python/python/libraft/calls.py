@@ -232,6 +232,7 @@ class Node(idioms.NodeIdioms):
         join: Iterable[str] | None = None,
         join_voters: int = 3,
         join_key: str | None = None,
+        evaluate_timeout_ms: int | timedelta = 5000,
     ) -> Group:
         """Starts a group on this node, or resumes the one in its data directory.
 
@@ -248,8 +249,8 @@ class Node(idioms.NodeIdioms):
                 directory, or waits until another member adds this node. A list of one member is for
                 a group that stays on one node: the group refuses further members, and does not
                 start if it has any. To grow such a group, start it without a list.
-            proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
-                MiB.
+            proposal_bytes_max: The maximum size of a proposal, and of an effect of `evaluate`
+                together with its results. By default 8 MiB; from 1 byte to 32 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
                 calls fail with Code.BUSY. Below it, they wait in a queue while the group is
                 overloaded. By default 256 MiB; from 1 byte to 1 TiB.
@@ -363,6 +364,9 @@ class Node(idioms.NodeIdioms):
                 many. Otherwise it stays a learner. By default 3; from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
+            evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
+                its requests fail with Code.EVALUATE_FAILED, and the leader hands over. By default 5
+                s; from 1 ms to 1 day.
         """
         options = {
             "group_id": group_id,
@@ -402,6 +406,7 @@ class Node(idioms.NodeIdioms):
             "join": join,
             "join_voters": join_voters,
             "join_key": join_key,
+            "evaluate_timeout_ms": evaluate_timeout_ms,
         }
         return self._start_group(machine, options)
 
@@ -446,6 +451,7 @@ class Node(idioms.NodeIdioms):
         join: Iterable[str] | None = None,
         join_voters: int = 3,
         join_key: str | None = None,
+        evaluate_timeout_ms: int | timedelta = 5000,
     ) -> Catalog:
         """Experimental: this may change in any release. Starts the catalog on this node, and
         from then on the groups that it gives this node.
@@ -462,8 +468,8 @@ class Node(idioms.NodeIdioms):
                 directory, or waits until another member adds this node. A list of one member is for
                 a group that stays on one node: the group refuses further members, and does not
                 start if it has any. To grow such a group, start it without a list.
-            proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
-                MiB.
+            proposal_bytes_max: The maximum size of a proposal, and of an effect of `evaluate`
+                together with its results. By default 8 MiB; from 1 byte to 32 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
                 calls fail with Code.BUSY. Below it, they wait in a queue while the group is
                 overloaded. By default 256 MiB; from 1 byte to 1 TiB.
@@ -577,6 +583,9 @@ class Node(idioms.NodeIdioms):
                 many. Otherwise it stays a learner. By default 3; from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
+            evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
+                its requests fail with Code.EVALUATE_FAILED, and the leader hands over. By default 5
+                s; from 1 ms to 1 day.
         """
         options = {
             "group_id": group_id,
@@ -616,6 +625,7 @@ class Node(idioms.NodeIdioms):
             "join": join,
             "join_voters": join_voters,
             "join_key": join_key,
+            "evaluate_timeout_ms": evaluate_timeout_ms,
         }
         return self._start_catalog(factory, options)
 
@@ -659,6 +669,7 @@ class Node(idioms.NodeIdioms):
         join: Iterable[str] | None = None,
         join_voters: int = 3,
         join_key: str | None = None,
+        evaluate_timeout_ms: int | timedelta = 5000,
     ) -> Store:
         """Starts a key-value store as a group of this node, beside any others. Returns at once.
         Other processes of this host can attach to it.
@@ -672,8 +683,8 @@ class Node(idioms.NodeIdioms):
                 directory, or waits until another member adds this node. A list of one member is for
                 a group that stays on one node: the group refuses further members, and does not
                 start if it has any. To grow such a group, start it without a list.
-            proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
-                MiB.
+            proposal_bytes_max: The maximum size of a proposal, and of an effect of `evaluate`
+                together with its results. By default 8 MiB; from 1 byte to 32 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
                 calls fail with Code.BUSY. Below it, they wait in a queue while the group is
                 overloaded. By default 256 MiB; from 1 byte to 1 TiB.
@@ -787,6 +798,9 @@ class Node(idioms.NodeIdioms):
                 many. Otherwise it stays a learner. By default 3; from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
+            evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
+                its requests fail with Code.EVALUATE_FAILED, and the leader hands over. By default 5
+                s; from 1 ms to 1 day.
         """
         options = {
             "group_id": group_id,
@@ -826,6 +840,7 @@ class Node(idioms.NodeIdioms):
             "join": join,
             "join_voters": join_voters,
             "join_key": join_key,
+            "evaluate_timeout_ms": evaluate_timeout_ms,
         }
         return call("Node.start_store", self, options)
 
@@ -869,6 +884,7 @@ class Node(idioms.NodeIdioms):
         join: Iterable[str] | None = None,
         join_voters: int = 3,
         join_key: str | None = None,
+        evaluate_timeout_ms: int | timedelta = 5000,
     ) -> Catalog:
         """Experimental: like `start_catalog`, for a catalog whose groups are all stores. Reach
         one by its group id, with `connect`. A client key opens every store.
@@ -885,8 +901,8 @@ class Node(idioms.NodeIdioms):
                 directory, or waits until another member adds this node. A list of one member is for
                 a group that stays on one node: the group refuses further members, and does not
                 start if it has any. To grow such a group, start it without a list.
-            proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32
-                MiB.
+            proposal_bytes_max: The maximum size of a proposal, and of an effect of `evaluate`
+                together with its results. By default 8 MiB; from 1 byte to 32 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above that,
                 calls fail with Code.BUSY. Below it, they wait in a queue while the group is
                 overloaded. By default 256 MiB; from 1 byte to 1 TiB.
@@ -1000,6 +1016,9 @@ class Node(idioms.NodeIdioms):
                 many. Otherwise it stays a learner. By default 3; from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
+            evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
+                its requests fail with Code.EVALUATE_FAILED, and the leader hands over. By default 5
+                s; from 1 ms to 1 day.
         """
         options = {
             "group_id": group_id,
@@ -1039,6 +1058,7 @@ class Node(idioms.NodeIdioms):
             "join": join,
             "join_voters": join_voters,
             "join_key": join_key,
+            "evaluate_timeout_ms": evaluate_timeout_ms,
         }
         return call("Node.start_store_catalog", self, options)
 
@@ -1415,7 +1435,8 @@ class Client(idioms.ClientIdioms):
 
         Args:
             idempotency_key: Makes the call safe to repeat, from any process: an entry whose key the
-                group knows is not applied, and its caller gets the first result. It is not empty.
+                group knows is not applied, and its caller gets the first result. The same key with
+                other bytes fails with Code.IDEMPOTENCY_CONFLICT. It is not empty.
             idempotent: Without an `idempotency_key`, the library generates one for this call. It
                 then repeats the call through failovers until its timeout, and the entry is applied
                 at most once.
@@ -1505,7 +1526,8 @@ class AsyncClient(idioms.AsyncClientIdioms):
 
         Args:
             idempotency_key: Makes the call safe to repeat, from any process: an entry whose key the
-                group knows is not applied, and its caller gets the first result. It is not empty.
+                group knows is not applied, and its caller gets the first result. The same key with
+                other bytes fails with Code.IDEMPOTENCY_CONFLICT. It is not empty.
             idempotent: Without an `idempotency_key`, the library generates one for this call. It
                 then repeats the call through failovers until its timeout, and the entry is applied
                 at most once.

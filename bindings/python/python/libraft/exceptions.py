@@ -49,7 +49,7 @@ class StateMachineError(Error):
     """The program's state machine failed. Correct it, and restart the group if it has stopped.
     `outcome` says whether the call may have taken effect. Codes: Code.APPLY_FAILED,
     Code.OPEN_FAILED, Code.MACHINE_AHEAD, Code.SAVE_FAILED, Code.RESTORE_FAILED,
-    Code.SYNC_FAILED, Code.QUERY_FAILED.
+    Code.SYNC_FAILED, Code.QUERY_FAILED, Code.EVALUATE_FAILED.
     """
 
 

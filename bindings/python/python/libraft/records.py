@@ -327,12 +327,16 @@ class Code(enum.IntEnum):
     QUERY_FAILED = 507
     """`query` failed, or the state machine has none. The group continues."""
     ENTRY_REFUSED = 508
-    """`apply` has refused the entry, on every member. The message is the program's. The group
-    continues.
+    """`apply` has refused the entry, on every member, or `evaluate` the request. The message is
+    the program's. The group continues.
     """
     ALREADY_APPLIED = 509
     """An entry with this idempotency key has reached `apply`, but this member no longer has its
     result. The entry was not applied again. Read the state to learn what it did.
+    """
+    EVALUATE_FAILED = 510
+    """`evaluate` failed for the request or did not return in time, or two leaders have died with
+    it. The same request would probably do so again. The group continues.
     """
     ADDRESS_IN_USE = 601
     """The address to listen on is in use."""
@@ -363,7 +367,7 @@ class Code(enum.IntEnum):
     LEASE_LOST = 804
     """The lease has expired or was revoked, or its holder could not renew it in time."""
     IDEMPOTENCY_CONFLICT = 805
-    """The idempotency key was already used for a different transaction."""
+    """The idempotency key was already used for a different proposal or transaction."""
     PANICKED = 901
     """The library panicked, which is a defect. The call failed, or the group is out of service.
     Please report it.

@@ -46,6 +46,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["disk_wait_ms", "diskWaitMs", "diskWait"],
     ["election_ticks", "electionTicks", "electionTicks"],
     ["entry_cache_bytes", "entryCacheBytes", "entryCacheBytes"],
+    ["evaluate_timeout_ms", "evaluateTimeoutMs", "evaluateTimeout"],
     ["expected_term", "expectedTerm", "expectedTerm"],
     ["failures_tolerated", "failuresTolerated", "failuresTolerated"],
     ["feature_level", "featureLevel", "featureLevel"],

@@ -123,6 +123,7 @@ impl Options for libraft::GroupOptions {
         "join",
         "join_voters",
         "join_key",
+        "evaluate_timeout_ms",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -164,6 +165,7 @@ impl Options for libraft::GroupOptions {
             "join" => self.join = option.read()?,
             "join_voters" => self.join_voters = option.read()?,
             "join_key" => self.join_key = option.read()?,
+            "evaluate_timeout_ms" => self.evaluate_timeout_ms = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

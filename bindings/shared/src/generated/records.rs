@@ -1010,60 +1010,64 @@ impl From<libraft::Code> for Value {
                 &const { Shape::new(142, "Code").constant("AlreadyApplied", 509) },
                 Vec::new(),
             ),
+            Code::EvaluateFailed => Value::Record(
+                &const { Shape::new(143, "Code").constant("EvaluateFailed", 510) },
+                Vec::new(),
+            ),
             Code::AddressInUse => Value::Record(
-                &const { Shape::new(143, "Code").constant("AddressInUse", 601) },
+                &const { Shape::new(144, "Code").constant("AddressInUse", 601) },
                 Vec::new(),
             ),
             Code::AddressInvalid => Value::Record(
-                &const { Shape::new(144, "Code").constant("AddressInvalid", 602) },
+                &const { Shape::new(145, "Code").constant("AddressInvalid", 602) },
                 Vec::new(),
             ),
             Code::Unreachable => Value::Record(
-                &const { Shape::new(145, "Code").constant("Unreachable", 603) },
+                &const { Shape::new(146, "Code").constant("Unreachable", 603) },
                 Vec::new(),
             ),
             Code::HandshakeRefused => Value::Record(
-                &const { Shape::new(146, "Code").constant("HandshakeRefused", 604) },
+                &const { Shape::new(147, "Code").constant("HandshakeRefused", 604) },
                 Vec::new(),
             ),
             Code::Closed => Value::Record(
-                &const { Shape::new(147, "Code").constant("Closed", 701) },
+                &const { Shape::new(148, "Code").constant("Closed", 701) },
                 Vec::new(),
             ),
             Code::Stopped => Value::Record(
-                &const { Shape::new(148, "Code").constant("Stopped", 702) },
+                &const { Shape::new(149, "Code").constant("Stopped", 702) },
                 Vec::new(),
             ),
             Code::Cancelled => Value::Record(
-                &const { Shape::new(149, "Code").constant("Cancelled", 703) },
+                &const { Shape::new(150, "Code").constant("Cancelled", 703) },
                 Vec::new(),
             ),
             Code::Compacted => Value::Record(
-                &const { Shape::new(150, "Code").constant("Compacted", 801) },
+                &const { Shape::new(151, "Code").constant("Compacted", 801) },
                 Vec::new(),
             ),
             Code::FutureRevision => Value::Record(
-                &const { Shape::new(151, "Code").constant("FutureRevision", 802) },
+                &const { Shape::new(152, "Code").constant("FutureRevision", 802) },
                 Vec::new(),
             ),
             Code::QuotaExceeded => Value::Record(
-                &const { Shape::new(152, "Code").constant("QuotaExceeded", 803) },
+                &const { Shape::new(153, "Code").constant("QuotaExceeded", 803) },
                 Vec::new(),
             ),
             Code::LeaseLost => Value::Record(
-                &const { Shape::new(153, "Code").constant("LeaseLost", 804) },
+                &const { Shape::new(154, "Code").constant("LeaseLost", 804) },
                 Vec::new(),
             ),
             Code::IdempotencyConflict => Value::Record(
-                &const { Shape::new(154, "Code").constant("IdempotencyConflict", 805) },
+                &const { Shape::new(155, "Code").constant("IdempotencyConflict", 805) },
                 Vec::new(),
             ),
             Code::Panicked => Value::Record(
-                &const { Shape::new(155, "Code").constant("Panicked", 901) },
+                &const { Shape::new(156, "Code").constant("Panicked", 901) },
                 Vec::new(),
             ),
             Code::Internal => Value::Record(
-                &const { Shape::new(156, "Code").constant("Internal", 902) },
+                &const { Shape::new(157, "Code").constant("Internal", 902) },
                 Vec::new(),
             ),
         }
@@ -1076,11 +1080,11 @@ impl From<libraft::GroupEvent> for Value {
         match value {
             GroupEvent::Role { role, term } => {
                 const SHAPE: Shape =
-                    Shape::new(157, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
+                    Shape::new(158, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
                 Value::Record(&SHAPE, vec![Value::from(role), Value::Id(term.into())])
             }
             GroupEvent::Leader { node_id, term } => {
-                const SHAPE: Shape = Shape::new(158, "GroupEvent")
+                const SHAPE: Shape = Shape::new(159, "GroupEvent")
                     .variant("Leader", 2)
                     .with_fields(&["node_id", "term"]);
                 Value::Record(
@@ -1093,27 +1097,27 @@ impl From<libraft::GroupEvent> for Value {
             }
             GroupEvent::Membership { index } => {
                 const SHAPE: Shape =
-                    Shape::new(159, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
+                    Shape::new(160, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::SnapshotTaken { index, bytes } => {
-                const SHAPE: Shape = Shape::new(160, "GroupEvent")
+                const SHAPE: Shape = Shape::new(161, "GroupEvent")
                     .variant("SnapshotTaken", 4)
                     .with_fields(&["index", "bytes"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into()), Value::Number(bytes.into())])
             }
             GroupEvent::SnapshotInstalled { index } => {
-                const SHAPE: Shape = Shape::new(161, "GroupEvent")
+                const SHAPE: Shape = Shape::new(162, "GroupEvent")
                     .variant("SnapshotInstalled", 5)
                     .with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::Failed => Value::Record(
-                &const { Shape::new(162, "GroupEvent").variant("Failed", 6) },
+                &const { Shape::new(163, "GroupEvent").variant("Failed", 6) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(163, "GroupEvent")
+                const SHAPE: Shape = Shape::new(164, "GroupEvent")
                     .variant("SnapshotSending", 7)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1127,7 +1131,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(164, "GroupEvent")
+                const SHAPE: Shape = Shape::new(165, "GroupEvent")
                     .variant("SnapshotReceiving", 8)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1141,11 +1145,11 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::Warning => Value::Record(
-                &const { Shape::new(165, "GroupEvent").variant("Warning", 9) },
+                &const { Shape::new(166, "GroupEvent").variant("Warning", 9) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(166, "GroupEvent")
+                const SHAPE: Shape = Shape::new(167, "GroupEvent")
                     .variant("SnapshotStalled", 10)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1159,7 +1163,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code } => {
-                const SHAPE: Shape = Shape::new(167, "GroupEvent")
+                const SHAPE: Shape = Shape::new(168, "GroupEvent")
                     .variant("SnapshotInterrupted", 11)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes", "code"]);
                 Value::Record(
@@ -1174,19 +1178,19 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::StateDiffers { node_id, index } => {
-                const SHAPE: Shape = Shape::new(168, "GroupEvent")
+                const SHAPE: Shape = Shape::new(169, "GroupEvent")
                     .variant("StateDiffers", 12)
                     .with_fields(&["node_id", "index"]);
                 Value::Record(&SHAPE, vec![Value::Id(node_id.into()), Value::Id(index.into())])
             }
             GroupEvent::LeaderStart { term } => {
                 const SHAPE: Shape =
-                    Shape::new(169, "GroupEvent").variant("LeaderStart", 13).with_fields(&["term"]);
+                    Shape::new(170, "GroupEvent").variant("LeaderStart", 13).with_fields(&["term"]);
                 Value::Record(&SHAPE, vec![Value::Id(term.into())])
             }
             GroupEvent::LeaderStop { term } => {
                 const SHAPE: Shape =
-                    Shape::new(170, "GroupEvent").variant("LeaderStop", 14).with_fields(&["term"]);
+                    Shape::new(171, "GroupEvent").variant("LeaderStop", 14).with_fields(&["term"]);
                 Value::Record(&SHAPE, vec![Value::Id(term.into())])
             }
         }
@@ -1199,20 +1203,20 @@ impl From<crate::calls::OperationResult> for Value {
         match value {
             OperationResult::Get { page } => {
                 const SHAPE: Shape =
-                    Shape::new(171, "OperationResult").variant("Get", 1).with_fields(&["page"]);
+                    Shape::new(172, "OperationResult").variant("Get", 1).with_fields(&["page"]);
                 Value::Record(&SHAPE, vec![Value::from(page)])
             }
             OperationResult::Put => Value::Record(
-                &const { Shape::new(172, "OperationResult").variant("Put", 2) },
+                &const { Shape::new(173, "OperationResult").variant("Put", 2) },
                 Vec::new(),
             ),
             OperationResult::Delete { count } => {
                 const SHAPE: Shape =
-                    Shape::new(173, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
+                    Shape::new(174, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
                 Value::Record(&SHAPE, vec![Value::Number(count.into())])
             }
             OperationResult::Increment { value } => {
-                const SHAPE: Shape = Shape::new(174, "OperationResult")
+                const SHAPE: Shape = Shape::new(175, "OperationResult")
                     .variant("Increment", 4)
                     .with_fields(&["value"]);
                 Value::Record(&SHAPE, vec![Value::Id(value.into())])
@@ -1226,11 +1230,11 @@ impl From<libraft::store::EventKind> for Value {
         use libraft::store::EventKind;
         match value {
             EventKind::Put => Value::Record(
-                &const { Shape::new(175, "EventKind").constant("Put", 1) },
+                &const { Shape::new(176, "EventKind").constant("Put", 1) },
                 Vec::new(),
             ),
             EventKind::Delete => Value::Record(
-                &const { Shape::new(176, "EventKind").constant("Delete", 2) },
+                &const { Shape::new(177, "EventKind").constant("Delete", 2) },
                 Vec::new(),
             ),
         }
@@ -1242,15 +1246,15 @@ impl From<libraft::Outcome> for Value {
         use libraft::Outcome;
         match value {
             Outcome::Applied => Value::Record(
-                &const { Shape::new(177, "Outcome").constant("Applied", 0) },
+                &const { Shape::new(178, "Outcome").constant("Applied", 0) },
                 Vec::new(),
             ),
             Outcome::Rejected => Value::Record(
-                &const { Shape::new(178, "Outcome").constant("Rejected", 1) },
+                &const { Shape::new(179, "Outcome").constant("Rejected", 1) },
                 Vec::new(),
             ),
             Outcome::Unknown => Value::Record(
-                &const { Shape::new(179, "Outcome").constant("Unknown", 2) },
+                &const { Shape::new(180, "Outcome").constant("Unknown", 2) },
                 Vec::new(),
             ),
         }

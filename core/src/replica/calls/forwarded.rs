@@ -1,4 +1,5 @@
-//! Proposals that followers have forwarded to this leader, and that are not appended yet.
+//! Proposals that followers have forwarded to this leader, and that are not appended yet. Its own
+//! requests, and the proposal for its state machine's alarm, wait with them.
 //!
 //! A proposal is accepted only if the follower's pending proposal before it was. So no proposal
 //! overtakes a lost one, and the follower's next message reveals every loss.
@@ -121,19 +122,36 @@ impl ForwardedProposals {
 
     /// Takes the next proposal, and the following ones that fit into `bytes_max` with it.
     pub fn take(&mut self, bytes_max: u64) -> (Vec<ProposalId>, Vec<Bytes>) {
+        self.drain(self.next(usize::MAX, bytes_max).count()).unzip()
+    }
+
+    /// The proposals that `take` would return, but at most `count_max`.
+    pub fn next(
+        &self,
+        count_max: usize,
+        bytes_max: u64,
+    ) -> impl Iterator<Item = &(ProposalId, Bytes)> {
         let mut bytes = 0;
-        let mut count = 0;
-        for (_, data) in &self.queue {
-            let more = bytes + data.len() as u64;
-            if count > 0 && more > bytes_max {
-                break;
-            }
-            bytes = more;
-            count += 1;
-        }
-        self.bytes -= bytes;
+        self.queue.iter().take(count_max).take_while(move |(_, data)| {
+            let is_first = bytes == 0;
+            bytes += data.len() as u64;
+            is_first || bytes <= bytes_max
+        })
+    }
+
+    /// Drops the next proposals, and returns their ids.
+    pub fn take_count(&mut self, count: usize) -> Vec<ProposalId> {
+        self.drain(count).map(|(id, _)| id).collect()
+    }
+
+    fn drain(&mut self, count: usize) -> impl Iterator<Item = (ProposalId, Bytes)> {
+        self.bytes -= self.queue.range(..count).map(|(_, data)| data.len() as u64).sum::<u64>();
         assert!(count < self.queue.len() || self.bytes == 0, "an empty queue has no bytes");
-        self.queue.drain(..count).unzip()
+        self.queue.drain(..count)
+    }
+
+    pub fn has_any_of(&self, member: RaftId) -> bool {
+        self.queue.iter().rev().any(|(id, _)| id.raft_id == member)
     }
 
     /// Revokes the acceptance of `ids`, which were just taken, and of all that wait behind them.

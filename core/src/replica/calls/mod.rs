@@ -1,32 +1,37 @@
 //! The proposals and reads of this node's callers, until each has completed exactly once, and the
 //! proposals that followers forward to this leader.
 
+mod evaluation;
 mod forwarded;
 mod pending;
 mod proposing;
 mod reads;
 mod room;
 mod ticks;
+mod waking;
 
 use bytes::Bytes;
 
+use self::evaluation::Evaluator;
 use self::forwarded::ForwardedProposals;
 use self::pending::PendingProposals;
 pub use self::proposing::CallHandler;
 use self::reads::Reads;
 use self::room::{RoomWaiters, fits};
 use self::ticks::KeyTicker;
+use self::waking::Waking;
 use super::context::Context;
 use super::data::clock::Tick;
 use super::data::entry::{Payload, ProposalId};
 use super::data::event::WantedRoom;
+use super::data::membership::Membership;
 use super::data::memory::GROUP_BYTES_MIN;
 use super::data::options::ReplicaOptions;
 use super::machine::{ApplyBatch, MachineTracker};
 use super::outbox::Outbox;
 use crate::deliberate::{Bug, is_on};
 use crate::types::error::{Code, Error, Outcome};
-use crate::types::ids::{Index, Term};
+use crate::types::ids::{FEATURE_LEVEL_EFFECTS, Index, Term};
 use crate::types::message::{Completion, Envelope, PeerMessage};
 use crate::types::refusal::EntryResult;
 
@@ -40,6 +45,8 @@ pub struct Calls<C> {
     reads: Reads<C>,
     room: RoomWaiters<C>,
     ticker: KeyTicker,
+    evaluator: Evaluator,
+    waking: Waking,
 }
 
 /// Why this leader currently appends no proposals, if that is so. They wait, unless the disk is
@@ -48,6 +55,19 @@ pub fn overload<C>(cx: &Context<C>, machine: &MachineTracker) -> Option<Error> {
     let message = "the leader's state machine is too far behind";
     let cause = cx.outbox.space().admission.cause();
     cause.or_else(|| lags(cx, machine).then(|| Error::rejected(Code::Busy, message)))
+}
+
+/// Whether the group's proposals are requests.
+fn evaluates<C>(cx: &Context<C>, membership: &Membership) -> bool {
+    cx.options.evaluates_from.is_some() && cx.options.evaluates_at(membership.machine_version())
+}
+
+/// Why the group's requests wait for its feature level, if they do.
+pub fn lack_of_level<C>(cx: &Context<C>, membership: &Membership) -> Option<&'static str> {
+    let message = "`evaluate` needs feature level 3: all members of the group, witnesses too, must \
+                   run with a libraft newer than 1.0.0-rc.2";
+    let is_lacking = evaluates(cx, membership) && membership.feature_level < FEATURE_LEVEL_EFFECTS;
+    is_lacking.then_some(message)
 }
 
 fn lags<C>(cx: &Context<C>, machine: &MachineTracker) -> bool {
@@ -64,6 +84,8 @@ impl<C> Calls<C> {
             reads: Reads::new(options),
             room: RoomWaiters::new(),
             ticker: KeyTicker::default(),
+            evaluator: Evaluator::new(),
+            waking: Waking::default(),
         }
     }
 
@@ -81,9 +103,18 @@ impl<C> Calls<C> {
         (self.proposals.count(), self.proposals.bytes())
     }
 
-    /// The bytes of the followers' proposals that wait on this leader.
+    /// The bytes of the proposals, and of the effect, that wait on this leader.
     pub fn forwarded_bytes(&self) -> u64 {
-        self.forwarded.bytes()
+        self.forwarded.bytes() + self.evaluator.entry_bytes()
+    }
+
+    pub fn evaluator(&self) -> &Evaluator {
+        &self.evaluator
+    }
+
+    /// When this replica, if it leads, is to let idempotency keys expire.
+    pub fn key_expiry_at(&self, cx: &Context<C>, machine: &MachineTracker) -> Option<Tick> {
+        self.ticker.expiry_at(cx, machine.keys())
     }
 
     /// Whether no call is pending.
@@ -91,11 +122,12 @@ impl<C> Calls<C> {
         self.proposals.count() + self.reads.count() == 0
             && self.forwarded.is_empty()
             && self.room.is_empty()
+            && self.evaluator.is_idle()
     }
 
     /// The bytes of the proposals that are yet to be appended to a log.
     pub fn queued_bytes(&self) -> u64 {
-        self.proposals.queue_bytes() + self.forwarded.bytes()
+        self.proposals.queue_bytes() + self.forwarded_bytes()
     }
 
     /// Whether some proposal has been pending for three election timeouts.
@@ -144,9 +176,9 @@ impl<C> Calls<C> {
     pub fn on_applied(
         &mut self,
         cx: &mut Context<C>,
-        batch: &ApplyBatch,
+        batch: ApplyBatch,
         results: Vec<EntryResult>,
-        machine: &MachineTracker,
+        (machine, membership): (&MachineTracker, &Membership),
     ) {
         let own = batch.entries.iter().zip(results).filter(|(entry, _)| entry.sequence != 0);
         for (entry, result) in own {
@@ -155,9 +187,9 @@ impl<C> Calls<C> {
             let result = result.map(completion).map_err(Error::from);
             self.proposals.complete(entry.sequence, cx.outbox.completions(), result);
         }
-        for &(sequence, verdict) in &batch.withheld {
+        for (sequence, end) in batch.ended {
             self.room.on_accepted();
-            let result = machine.keys().answer(verdict);
+            let result = end.into_result(machine.keys());
             self.proposals.complete(sequence, cx.outbox.completions(), result);
         }
         self.complete_reads(cx, machine.applied());
@@ -172,6 +204,9 @@ impl<C> Calls<C> {
             let lost = || Error::unknown(Code::OutcomeLost, "");
             self.proposals.complete_terms(|own| own < term, &mut Vec::new(), lost);
         }
+        if evaluates(cx, membership) {
+            self.proposals.count_lost_leader(cx.raft_id(), cx.outbox.completions());
+        }
         // A new leader replaced these proposals before they were committed, so they are retried.
         self.proposals.take_back_terms(term);
     }
@@ -181,14 +216,6 @@ impl<C> Calls<C> {
         if self.reads.complete(applied, cx.outbox.completions()) {
             cx.record_was_removed(false);
         }
-    }
-
-    /// The group skips the entry of one of this replica's proposals.
-    pub fn on_skipped(&mut self, outbox: &mut Outbox<C>, sequence: u64) {
-        let message = "the group skipped this entry at an operator's request, since no state machine could \
-             apply it";
-        let error = Error::rejected(Code::ApplyFailed, message);
-        self.proposals.complete(sequence, outbox.completions(), Err(error));
     }
 
     /// The state machine resumes from a snapshot that ends with an entry of `term`. The snapshot
@@ -255,7 +282,10 @@ impl<C> Calls<C> {
     /// Fails every call. Those that were never dispatched are rejected; the outcome of the others
     /// is unknown.
     pub fn fail_all(&mut self, outbox: &mut Outbox<C>, error: &Error) {
+        // A request of the batch may be the cause, so its caller is to count this as a death.
+        self.forwarded.take_count(self.evaluator.give_up());
         self.forwarded.revoke(Vec::new());
+        self.waking = Waking::default();
         let rejected = || Error { outcome: Outcome::Rejected, ..error.clone() };
         let unknown = || Error { outcome: Outcome::Unknown, ..error.clone() };
         let done = outbox.completions();

@@ -19,7 +19,7 @@ use std::ops::RangeInclusive;
 use bytes::{Bytes, BytesMut};
 
 use crate::deliberate::{Bug, is_on};
-use crate::replica::data::entry::{BLOCK_BYTES, Payload, ProposalId};
+use crate::replica::data::entry::{BLOCK_BYTES, Payload, ProposalForm, ProposalId};
 use crate::replica::outbox::CompletedCalls;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{RaftId, Term};
@@ -27,6 +27,8 @@ use crate::types::message::Completion;
 
 /// A proposal counts as long-waiting after this many sampling intervals.
 const WAIT_SAMPLES: usize = 3;
+/// A request is not sent again once this many leaders have died with it.
+pub const LOST_LEADERS_MAX: u8 = 2;
 
 /// A proposal that has not been dispatched.
 struct QueuedProposal<C> {
@@ -34,6 +36,7 @@ struct QueuedProposal<C> {
     completion: C,
     deadline: u64,
     expected_term: Option<Term>,
+    lost_leaders: u8,
 }
 
 impl<C> QueuedProposal<C> {
@@ -75,6 +78,8 @@ struct ProposalSlot<C> {
     bytes: u32,
     /// It allows only the term of its run.
     expects_term: bool,
+    /// How many other leaders have neither answered nor refused it, if it is a request.
+    lost_leaders: u8,
     deadline: u64,
 }
 
@@ -161,7 +166,13 @@ impl<C> PendingProposals<C> {
         self.bytes += payload.len() as u64;
         self.queue_bytes += payload.len() as u64;
         self.queue_deadline_min = self.queue_deadline_min.min(deadline);
-        self.queue.push_back(QueuedProposal { payload, completion, deadline, expected_term });
+        self.queue.push_back(QueuedProposal {
+            payload,
+            completion,
+            deadline,
+            expected_term,
+            lost_leaders: 0,
+        });
     }
 
     /// Fails the next queued proposal if it expects another term. Returns whether it has.
@@ -184,8 +195,8 @@ impl<C> PendingProposals<C> {
         &mut self,
         raft_id: RaftId,
         boot: u64,
-        term: Term,
-        to: RaftId,
+        (term, to): (Term, RaftId),
+        form: ProposalForm,
         bytes_max: u64,
     ) -> Vec<Bytes> {
         assert!(!self.has_terms_below(term), "proposals are applied in the order of the calls");
@@ -223,13 +234,14 @@ impl<C> PendingProposals<C> {
                 }
                 short_bytes -= entry_bytes;
             }
-            let entry = queued.payload.dispatch(id, &mut short);
+            let entry = queued.payload.dispatch(id, form, &mut short);
             deadline_min = deadline_min.min(queued.deadline);
             slots.push(ProposalSlot {
                 completion: Some(queued.completion),
                 data: entry.clone(),
                 bytes: bytes as u32,
                 expects_term: queued.expected_term.is_some(),
+                lost_leaders: queued.lost_leaders,
                 deadline: queued.deadline,
             });
             data.push(entry);
@@ -267,6 +279,24 @@ impl<C> PendingProposals<C> {
         }
     }
 
+    /// The dispatched proposals are requests, and will never be applied. A leader that lives refuses
+    /// those that it holds, so each that went to another member counts a death. Fails those that
+    /// may have caused too many.
+    pub fn count_lost_leader(&mut self, own: RaftId, done: &mut CompletedCalls<C>) {
+        let mut suspects = Vec::new();
+        for run in self.runs.iter_mut().filter(|run| run.to != own) {
+            for (slot, sequence) in run.slots.iter_mut().zip(run.first_sequence..) {
+                slot.lost_leaders += 1;
+                if slot.lost_leaders >= LOST_LEADERS_MAX {
+                    suspects.push(sequence);
+                }
+            }
+        }
+        for sequence in suspects {
+            self.complete(sequence, done, Err(Error::lost_leaders()));
+        }
+    }
+
     /// Puts the dispatched proposals from sequence number `first` on back at the head of the queue,
     /// in order. They must be in no log, now or later.
     pub fn take_back_from(&mut self, first: u64) {
@@ -283,6 +313,7 @@ impl<C> PendingProposals<C> {
                     completion,
                     deadline: slot.deadline,
                     expected_term: slot.expects_term.then_some(run.term),
+                    lost_leaders: slot.lost_leaders,
                 });
             }
         }

@@ -6,18 +6,24 @@ use bytes::Bytes;
 
 use super::forwarded::{ForwardOrder, ForwardedProposals};
 use super::room::fits;
-use super::{Calls, lags, overload};
+use super::waking::{WAKE_ID, Waking};
+use super::{Calls, evaluates, lack_of_level, lags, overload};
 use crate::deliberate::{Bug, is_on};
 use crate::log::LogAdmission;
 use crate::replica::consensus::{Consensus, Proposer};
 use crate::replica::context::Context;
-use crate::replica::data::entry::{PROPOSAL_ID_BYTES_MAX, ProposalId, key_bytes};
+use crate::replica::data::entry::{
+    PROPOSAL_ID_BYTES_MAX, ProposalForm, ProposalId, WAKE, add_time, has_key, has_time, key_bytes,
+};
 use crate::replica::data::event::WantedRoom;
 use crate::replica::data::memory::GROUP_BYTES_MIN;
 use crate::replica::machine::MachineTracker;
 use crate::replica::members::{Members, Roster, witness};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{FEATURE_LEVEL_KEYS, Index, NUMBER_LIMIT, RaftId, Term};
+use crate::types::ids::{
+    FEATURE_LEVEL_DIGESTS, FEATURE_LEVEL_EFFECTS, FEATURE_LEVEL_KEYS, Index, NUMBER_LIMIT, RaftId,
+    Term,
+};
 use crate::types::message::PeerMessage;
 
 /// Limit on the bytes of proposals in one message to raft-rs or to the leader.
@@ -58,20 +64,52 @@ impl<C> CallHandler<'_, C> {
     pub fn can_propose(&self) -> bool {
         let has_forwarded = !self.calls.forwarded.is_empty();
         if self.consensus.leads() {
-            return (has_forwarded || self.may_dispatch_own())
+            return (has_forwarded || self.may_dispatch_own() || self.is_wake_due())
                 && self.consensus.transferee().is_none()
-                && (self.append_room() > 0 || self.lack_of_space().is_some());
+                && (self.append_room() > 0 && self.is_ready() || self.lack_of_space().is_some());
         }
         has_forwarded || self.may_dispatch_own() && self.may_forward()
     }
 
-    /// Whether proposals are queued, none from an earlier term is still unsettled, and this
-    /// member has not paused.
-    fn may_dispatch_own(&self) -> bool {
+    /// Whether proposals are queued, none from an earlier term is still unsettled, this member has
+    /// not paused, and the group has the level for them.
+    pub(super) fn may_dispatch_own(&self) -> bool {
         let proposals = &self.calls.proposals;
         proposals.has_queued()
             && !proposals.has_terms_below(self.consensus.term())
             && !self.is_paused
+            && lack_of_level(self.cx, self.members.membership()).is_none()
+    }
+
+    /// Whether this leader can make an entry of the next proposals, given room in its log.
+    fn is_ready(&self) -> bool {
+        if self.cx.options.evaluates_from.is_none() {
+            true
+        } else if evaluates(self.cx, self.members.membership()) {
+            self.has_level(FEATURE_LEVEL_EFFECTS) && self.can_evaluate()
+        } else {
+            // No command may follow the entry that raises the version to one with effects.
+            !self.consensus.has_pending_configuration()
+        }
+    }
+
+    fn is_wake_due(&self) -> bool {
+        self.calls.waking.is_due(self.cx, self.consensus, self.machine)
+            && self.has_level(FEATURE_LEVEL_EFFECTS)
+    }
+
+    fn has_level(&self, feature_level: u32) -> bool {
+        self.members.membership().feature_level >= feature_level
+    }
+
+    /// The form of a proposal that waits in a leader's queue.
+    pub(super) fn forwarded_form(&self) -> ProposalForm {
+        ProposalForm { time_ms: None, has_digests: self.has_level(FEATURE_LEVEL_DIGESTS) }
+    }
+
+    /// The time for this leader's next commands.
+    fn time_ms(&self) -> Option<u64> {
+        self.has_level(FEATURE_LEVEL_EFFECTS).then_some(self.cx.time_ms)
     }
 
     /// Why this leader refuses proposals, if a disk is full.
@@ -102,43 +140,69 @@ impl<C> CallHandler<'_, C> {
         }
         self.reject_keys_below_level();
         if !self.consensus.leads() {
-            self.refuse_forwarded(Code::NotLeader);
+            self.refuse_forwarded(Vec::new(), Code::NotLeader);
             return self.forward_own();
         }
+        if self.is_wake_due() {
+            self.calls.waking = Waking::Queued;
+            self.calls.forwarded.push(WAKE_ID, Bytes::from_static(WAKE));
+        }
         if let Some(error) = self.lack_of_space() {
-            self.refuse_forwarded(error.code);
+            self.refuse_forwarded(Vec::new(), error.code);
             let completions = self.cx.outbox.completions();
             return self.calls.proposals.reject_queued(completions, || error.clone());
         }
-        // Neither queue may take all the room, or the other would starve under overload.
-        let room_bytes = self.append_room();
-        let is_shared = self.may_dispatch_own() && !self.calls.forwarded.is_empty();
-        let share_bytes = if is_shared { room_bytes.div_ceil(2) } else { room_bytes };
-        self.append_forwarded(share_bytes);
-        self.append_own(share_bytes);
+        if evaluates(self.cx, self.members.membership()) {
+            self.advance_evaluation();
+        } else {
+            // Neither queue may take all the room, or the other would starve under overload.
+            let room_bytes = self.append_room();
+            let is_shared = self.may_dispatch_own() && !self.calls.forwarded.is_empty();
+            let share_bytes = if is_shared { room_bytes.div_ceil(2) } else { room_bytes };
+            self.append_forwarded(share_bytes);
+            self.append_own(share_bytes);
+        }
         self.calls.forwarded.end_exemption(self.consensus.last_index());
     }
 
     /// Their callers try again. In the queue they would hold up the proposals without a key.
     fn reject_keys_below_level(&mut self) {
-        if self.members.membership().feature_level < FEATURE_LEVEL_KEYS {
+        if !self.has_level(FEATURE_LEVEL_KEYS) {
             let error = || Error::rejected(Code::NewerFormat, "the group has a lower level");
             self.calls.proposals.reject_keyed(self.cx.outbox.completions(), error);
         }
     }
 
-    /// Appends proposals, after a tick if one of them has an idempotency key and a tick is due.
+    /// Appends commands, after a tick if one of them has an idempotency key and a tick is due.
     fn append(&mut self, data: Vec<Bytes>, proposer: Proposer) -> bool {
-        let term = self.consensus.term();
-        if data.iter().any(|data| key_bytes(data) > 0)
-            && let Some(tick) = self.calls.ticker.due(self.cx, term, self.machine.keys())
-        {
-            if !self.consensus.append(vec![tick], proposer) {
-                return false;
-            }
-            self.calls.ticker.on_appended(term, self.cx.now());
+        if data.iter().any(|data| has_key(data)) {
+            self.append_due_tick();
         }
         self.consensus.append(data, proposer)
+    }
+
+    /// Appends a tick for the idempotency keys, if one is due. Returns whether it has.
+    pub(super) fn append_due_tick(&mut self) -> bool {
+        let term = self.consensus.term();
+        let tick = self.calls.ticker.due(self.cx, term, self.machine.keys());
+        let is_appended = tick.is_some_and(|tick| self.consensus.append(vec![tick], Proposer::Own));
+        if is_appended {
+            self.calls.ticker.on_appended(term, self.cx.now());
+        }
+        is_appended
+    }
+
+    /// Lets idempotency keys expire that no later key follows. Called at every tick.
+    pub fn expire_keys(&mut self) {
+        let is_due = |at| self.cx.now() >= at;
+        if self.consensus.leads()
+            && self.machine.has_state()
+            && self.calls.key_expiry_at(self.cx, self.machine).is_some_and(is_due)
+            && self.append_room() > 0
+            && !self.calls.evaluator.has_batch()
+        {
+            self.append_due_tick();
+        }
     }
 
     /// How many more bytes the leader may append before it waits for its log, its state machine or
@@ -168,6 +232,7 @@ impl<C> CallHandler<'_, C> {
     fn append_own(&mut self, mut room_bytes: u64) {
         let own = self.cx.raft_id();
         let term = self.consensus.term();
+        let form = ProposalForm { time_ms: self.time_ms(), ..self.forwarded_form() };
         while self.may_dispatch_own() && room_bytes > 0 {
             let proposals = &mut self.calls.proposals;
             if proposals.reject_mismatch(term, self.cx.outbox.completions()) {
@@ -175,7 +240,7 @@ impl<C> CallHandler<'_, C> {
             }
             let first = proposals.next_sequence();
             let bytes_max = room_bytes.min(DISPATCH_BYTES_MAX);
-            let data = proposals.dispatch(own, self.calls.boot, term, own, bytes_max);
+            let data = proposals.dispatch(own, self.calls.boot, (term, own), form, bytes_max);
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
             if !self.append(data, Proposer::Own) {
                 let error = Error::rejected(Code::Busy, "the leader did not accept the proposal");
@@ -186,11 +251,15 @@ impl<C> CallHandler<'_, C> {
 
     fn append_forwarded(&mut self, mut room_bytes: u64) {
         while !self.calls.forwarded.is_empty() && room_bytes > 0 {
-            let (ids, data) = self.calls.forwarded.take(room_bytes.min(DISPATCH_BYTES_MAX));
+            let (ids, mut data) = self.calls.forwarded.take(room_bytes.min(DISPATCH_BYTES_MAX));
+            if let Some(time_ms) = self.time_ms() {
+                add_time(&mut data, time_ms);
+            }
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
-            if !self.append(data, Proposer::Other) {
-                let ids = self.calls.forwarded.revoke(ids);
-                self.refuse(&ids, Code::Busy);
+            if self.append(data, Proposer::Other) {
+                self.calls.waking.on_appended(&ids, self.consensus);
+            } else {
+                self.refuse_forwarded(ids, Code::Busy);
             }
         }
     }
@@ -202,6 +271,7 @@ impl<C> CallHandler<'_, C> {
         let own = self.cx.raft_id();
         let term = self.consensus.term();
         let leader = self.consensus.leader();
+        let form = self.forwarded_form();
         while self.may_dispatch_own() {
             let boot = self.calls.boot;
             let proposals = &mut self.calls.proposals;
@@ -209,7 +279,7 @@ impl<C> CallHandler<'_, C> {
                 continue;
             }
             let previous = proposals.last_pending(term).unwrap_or(0);
-            let proposals = proposals.dispatch(own, boot, term, leader, DISPATCH_BYTES_MAX);
+            let proposals = proposals.dispatch(own, boot, (term, leader), form, DISPATCH_BYTES_MAX);
             let message = PeerMessage::Propose { term, boot, previous, proposals };
             self.members.send(self.cx, leader, message);
         }
@@ -234,7 +304,7 @@ impl<C> CallHandler<'_, C> {
         let bytes_max = self.cx.options.group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
         let id_of = |data: &Bytes| {
             let (id, id_bytes) = ProposalId::read(data)?;
-            let is_own = (id.raft_id, id.boot) == (from, boot);
+            let is_own = (id.raft_id, id.boot) == (from, boot) && !has_time(data);
             let sizes = id_bytes + 1..=bytes_max + key_bytes(data);
             (is_own && sizes.contains(&data.len())).then_some(id)
         };
@@ -285,8 +355,11 @@ impl<C> CallHandler<'_, C> {
         if is_exempt { ForwardDecision::Exempt } else { ForwardDecision::Refused }
     }
 
-    fn refuse_forwarded(&mut self, code: Code) {
-        let ids = self.calls.forwarded.revoke(Vec::new());
+    /// Refuses the proposals that were just `taken` from the queue, and all that wait in it.
+    pub(super) fn refuse_forwarded(&mut self, taken: Vec<ProposalId>, code: Code) {
+        self.calls.evaluator.give_up();
+        let ids = self.calls.forwarded.revoke(taken);
+        self.calls.waking.on_failed(&ids, self.cx);
         self.refuse(&ids, code);
     }
 
@@ -294,11 +367,12 @@ impl<C> CallHandler<'_, C> {
         for same in ids.chunk_by(|one, next| (one.raft_id, one.boot) == (next.raft_id, next.boot)) {
             let ProposalId { raft_id, boot, sequence } = same[0];
             let sequences = sequence..=same[same.len() - 1].sequence;
-            self.members.send(
-                self.cx,
-                raft_id,
-                PeerMessage::ProposeRefused { boot, sequences, code },
-            );
+            if raft_id == self.cx.raft_id() {
+                self.on_refused(raft_id, boot, &sequences, code);
+            } else if raft_id != WAKE_ID.raft_id {
+                let refusal = PeerMessage::ProposeRefused { boot, sequences, code };
+                self.members.send(self.cx, raft_id, refusal);
+            }
         }
     }
 

@@ -9,7 +9,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use super::Consensus;
 use crate::deliberate::{Bug, is_on};
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::entry::{ProposalId, is_internal};
+use crate::replica::data::entry::EntryContent;
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::types::ids::{Index, NUMBER_LIMIT, RaftId, TERM_STEP_MAX, Term};
 
@@ -136,10 +136,10 @@ fn check_entry(entry: &Entry) -> Check {
         return Err("an entry has a context");
     }
     match entry.entry_type {
-        EntryType::EntryNormal if is_internal(entry) => Ok(()),
-        EntryType::EntryNormal => match ProposalId::read(&entry.data) {
-            Some(_) => Ok(()),
-            None => Err("an entry does not begin with the id of its proposal"),
+        EntryType::EntryNormal => match EntryContent::of(entry) {
+            EntryContent::Unknown => Err("an entry does not begin with the id of its proposal"),
+            EntryContent::Batch(batch) if !batch.is_whole() => Err("a batch cannot be read"),
+            _ => Ok(()),
         },
         EntryType::EntryConfChangeV2 => match ConfChange::from_bytes(&entry.data) {
             Ok(_) => Ok(()),

@@ -9,7 +9,7 @@ use crate::log::{HardState, Record};
 use crate::replica::calls::overload;
 use crate::replica::consensus::{Consensus, ImmediateOutput, InitialRaftState, Proposer};
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::entry::{COMPARE_STATES, asks_for_comparison};
+use crate::replica::data::entry::COMPARE_STATES;
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::members::removal::Removal;
 use crate::replica::members::{ReplicaPhase, Roster};
@@ -36,6 +36,11 @@ impl<C> Replica<C> {
             self.begin_with_first_snapshot()?;
             self.accept_offered_state();
             self.feed_machine();
+            // The library's own entries are applied at once, and a batch may have waited for them.
+            while self.cx.options.evaluates_from.is_some() && self.can_propose() {
+                while self.advance_consensus()? {}
+                self.feed_machine();
+            }
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
             self.with_calls(|calls| calls.complete_waiters());
         }
@@ -75,7 +80,11 @@ impl<C> Replica<C> {
         if !self.changes.is_empty() || self.members.membership().is_joint() {
             self.with_changes(|changes| changes.advance());
         }
-        Ok(self.has_ready() || self.call_handler().is_some_and(|calls| calls.can_propose()))
+        Ok(self.has_ready() || self.can_propose())
+    }
+
+    fn can_propose(&mut self) -> bool {
+        self.call_handler().is_some_and(|calls| calls.can_propose())
     }
 
     fn has_ready(&self) -> bool {
@@ -91,7 +100,10 @@ impl<C> Replica<C> {
 
     fn begin_comparison(&mut self) {
         let is_due = self.phase.leads() && self.machine.comparisons().may_begin(&self.cx);
-        if !is_due || overload(&self.cx, &self.machine).is_some() {
+        if !is_due
+            || self.calls.evaluator().has_batch()
+            || overload(&self.cx, &self.machine).is_some()
+        {
             return;
         }
         let own_report = self.diagnosis().own_report();
@@ -298,14 +310,10 @@ impl<C> Replica<C> {
         if !self.machine.prepare_for_keys(&mut self.cx, entries) {
             return;
         }
-        let entries = self.machine.replay_keys(entries, self.cx.now());
-        // The state is compared as it is right after the entry that asks for it.
-        for batch in entries.split_inclusive(asks_for_comparison) {
+        let mut entries = self.machine.replay_keys(&self.cx, self.members.membership(), entries);
+        while !entries.is_empty() {
             let membership = self.members.membership();
-            let boot = self.calls.boot();
-            for sequence in self.machine.submit(&mut self.cx, membership, boot, batch) {
-                self.calls.on_skipped(&mut self.cx.outbox, sequence);
-            }
+            entries = self.machine.submit(&mut self.cx, membership, self.calls.boot(), entries);
             self.finish_internal_batches();
             self.members.trim_history(self.machine.submitted());
         }
@@ -313,7 +321,8 @@ impl<C> Replica<C> {
 
     pub(super) fn finish_internal_batches(&mut self) {
         while let Some(batch) = self.machine.finish_internal_batch() {
-            self.calls.on_applied(&mut self.cx, &batch, Vec::new(), &self.machine);
+            let state = (&self.machine, self.members.membership());
+            self.calls.on_applied(&mut self.cx, batch, Vec::new(), state);
         }
     }
 }

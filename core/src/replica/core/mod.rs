@@ -10,8 +10,6 @@ mod step;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::calls::{CallHandler, Calls};
 use super::consensus::{Consensus, ReplicaStorage};
 use super::context::Context;
@@ -25,6 +23,7 @@ use super::data::memory::{MemoryShares, MemoryUsage};
 use super::data::options::ReplicaOptions;
 use super::data::sleep::{Liveness, SleepTerms};
 use super::data::snapshot::SnapshotMeta;
+use super::data::stored_keys::SnapshotKeys;
 use super::health::{
     ConditionKey, Diagnosis, HealthCondition, HealthHandler, HealthTracker, StatusIndexes,
     StatusSummary,
@@ -37,6 +36,7 @@ use super::snapshots::{SnapshotHandler, Snapshots};
 use super::start::{self, LoggedGroup, Starter};
 use crate::deliberate::{Bug, is_on};
 use crate::log::{EntryReader, RecoveredGroup};
+use crate::machine::alarm::NEVER;
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
@@ -244,6 +244,13 @@ impl<C> Replica<C> {
         self.cx.shares = shares;
     }
 
+    /// Gives the next drain the Unix time, and the time of the state machine's alarm, if that is
+    /// set. Both are in milliseconds.
+    pub fn set_time(&mut self, time_ms: u64, wake_at_ms: Option<u64>) {
+        self.cx.time_ms = time_ms;
+        self.cx.wake_at_ms = wake_at_ms.unwrap_or(NEVER);
+    }
+
     pub(crate) fn leads(&self) -> bool {
         self.phase.leads()
     }
@@ -329,9 +336,8 @@ impl<C> Replica<C> {
 
     /// Identifies a snapshot of the state that the state machine has once it has done all drained
     /// work. Also returns the idempotency keys of that state. `None` if it has no state yet.
-    pub fn next_snapshot(&mut self) -> Option<(SnapshotMeta, Bytes)> {
-        let meta = self.snapshot_handler()?.identify_state()?;
-        Some((meta, self.machine.keys().table().encode()))
+    pub fn next_snapshot(&mut self) -> Option<(SnapshotMeta, SnapshotKeys)> {
+        self.snapshot_handler()?.identify_state()
     }
 
     /// Whether its state machine is on disk, and may have got entries with idempotency keys.

@@ -6,14 +6,14 @@ use raft::eraftpb::{Entry, Message, MessageType};
 use super::Replica;
 use crate::deliberate::{Bug, is_on};
 use crate::log::LogAdmission;
-use crate::replica::calls::overload;
+use crate::replica::calls::{lack_of_level, overload};
 use crate::replica::consensus::Consensus;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::ProposalId;
 use crate::replica::data::event::ReplicaEvent;
-use crate::replica::data::key_table::StoredKeys;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::SnapshotMeta;
+use crate::replica::data::stored_keys::StoredKeys;
 use crate::replica::machine::{OpenedState, skipping};
 use crate::replica::members::removal::{self, Removal};
 use crate::replica::members::{ReplicaPhase, Roster, SenderKind, formation, founding, succession};
@@ -124,6 +124,8 @@ impl<C> Replica<C> {
                 self.health_handler().tick_early_campaign();
             }
             ReplicaEvent::Applied { results } => self.on_applied(results)?,
+            ReplicaEvent::Evaluated { result } => self.with_calls(|it| it.on_evaluated(result)),
+            ReplicaEvent::EvaluationObserved => self.with_calls(|it| it.on_evaluation_observed()),
             ReplicaEvent::MachineSynced { index } => {
                 self.machine.on_synced(index);
                 self.with_snapshots(|snapshots| snapshots.compact());
@@ -208,6 +210,8 @@ impl<C> Replica<C> {
             });
         }
         self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
+        self.machine.free_expired_keys();
+        self.with_calls(|calls| calls.expire_keys());
         self.with_snapshots(|snapshots| snapshots.tick());
         if self.cx.is_witness() {
             let released_index = self.diagnosis().released_index();
@@ -246,7 +250,10 @@ impl<C> Replica<C> {
 
     fn expire_calls(&mut self) {
         if self.calls.are_late(self.cx.now()) {
-            let delay = self.diagnosis().delay(Code::Timeout);
+            let delay = match lack_of_level(&self.cx, self.members.membership()) {
+                Some(why) => Error::rejected(Code::Timeout, why),
+                None => self.diagnosis().delay(Code::Timeout),
+            };
             self.calls.expire(&mut self.cx, &delay);
         }
         if self.calls.are_waiters_late(self.cx.now()) {
@@ -329,10 +336,11 @@ impl<C> Replica<C> {
             }
         };
         let Some(call) = self.admit(call, checked) else { return };
-        let entry = ConfChange::skip(self.members.membership(), index);
         self.with_changes(|changes| {
             // A leader without a state machine may be offering its place to another member.
             changes.consensus.abort_transfer();
+            let own_index = changes.consensus.last_index() + 1;
+            let entry = ConfChange::skip(changes.members.membership(), index, own_index);
             changes.propose_entry(&entry, call);
         });
     }
@@ -396,9 +404,10 @@ impl<C> Replica<C> {
     }
 
     fn on_applied(&mut self, results: Vec<EntryResult>) -> Result<()> {
-        if let Some(batch) = self.machine.on_applied(&self.cx, &results)? {
+        if let Some(batch) = self.machine.on_applied(&results)? {
             self.snapshots.on_applied(&self.cx);
-            self.calls.on_applied(&mut self.cx, &batch, results, &self.machine);
+            let state = (&self.machine, self.members.membership());
+            self.calls.on_applied(&mut self.cx, batch, results, state);
             self.finish_internal_batches();
         }
         Ok(())

@@ -89,6 +89,11 @@ impl Clock {
         self.milliseconds(self.since(then).saturating_sub(2))
     }
 
+    /// The first tick at which [`Clock::milliseconds_since_min`] of `then` reaches a duration.
+    pub fn after_at_least(&self, then: Tick, duration_ms: u64) -> Tick {
+        then + self.ticks(duration_ms) + 2
+    }
+
     pub fn seconds(&self, ticks: u64) -> f64 {
         self.milliseconds(ticks) as f64 / 1000.0
     }

@@ -7,13 +7,14 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb;
 
+use super::distrust::IndexRange;
 use super::membership::{
     ConfiguredRole, MEMBERS_MAX, MachineVersion, MemberRecord, Membership, check_witnesses,
 };
 use crate::deliberate::{Bug, is_on};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{ADDRESS_BYTES_MAX, Index, NodeId, RaftId, Uuid};
+use crate::types::ids::{ADDRESS_BYTES_MAX, FEATURE_LEVEL_EFFECTS, Index, NodeId, RaftId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::problem::ProblemKind;
 
@@ -118,9 +119,14 @@ impl ConfChange {
         })
     }
 
-    /// The entry that makes all members skip the entry at `index`.
-    pub fn skip(current: &Membership, index: Index) -> ConfChange {
-        ConfChange::with_same_members(current, |next| next.skipped.push(index))
+    /// The entry at `own_index` that makes all members skip the entry at `index`.
+    pub fn skip(current: &Membership, index: Index, own_index: Index) -> ConfChange {
+        ConfChange::with_same_members(current, |next| {
+            next.skipped.push(index);
+            if next.feature_level >= FEATURE_LEVEL_EFFECTS {
+                next.voided.push(IndexRange { start: index, end: own_index });
+            }
+        })
     }
 
     /// The entry that marks a member as emptied although its node has kept its incarnation: the

@@ -1,8 +1,12 @@
 //! What a replica asks its driver to do: the output of [`crate::replica::Replica::drain`].
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
+use super::stored_keys::{KeyedResults, SnapshotKeys};
 use crate::log::Record;
+use crate::machine::Batch;
 use crate::types::cancellation::Cancellation;
 use crate::types::error::Result;
 use crate::types::event::GroupEvent;
@@ -112,21 +116,53 @@ fn append<T>(to: &mut Vec<T>, from: &mut Vec<T>) {
 
 #[derive(Debug)]
 pub enum MachineWork {
-    /// Apply these entries. There is at least one.
-    Apply { entries: Vec<AppliedEntry> },
+    Apply(ApplyWork),
+    /// Evaluate these requests. Answered by `Evaluated`, or by `MachineFailed`.
+    Evaluate {
+        batch: Batch,
+    },
     /// Save a snapshot of the state as it is after all earlier work, with the idempotency `keys`.
-    TakeSnapshot { snapshot: Uuid, index: Index, term: Term, membership: Bytes, keys: Bytes },
+    TakeSnapshot {
+        snapshot: Uuid,
+        index: Index,
+        term: Term,
+        membership: Bytes,
+        keys: SnapshotKeys,
+    },
     /// Hash the state as it is after all earlier work. Answered by `StateHashed`.
-    HashState { index: Index },
+    HashState {
+        index: Index,
+    },
     /// Replace the state by this snapshot from the snapshot store.
-    Restore { snapshot: Uuid, index: Index, term: Term },
+    Restore {
+        snapshot: Uuid,
+        index: Index,
+        term: Term,
+    },
     /// Stream the state, as it is after all earlier work, from the state machine to a peer: the
     /// stored snapshots of an on-disk state machine contain no state. Answered by `SnapshotSent`
     /// when the transfer has ended.
-    Stream { send: SendSnapshot, index: Index, term: Term, membership: Bytes, keys: Bytes },
+    Stream {
+        send: SendSnapshot,
+        index: Index,
+        term: Term,
+        membership: Bytes,
+        keys: SnapshotKeys,
+    },
 }
 
-/// The most entries in one [`MachineWork::Apply`].
+/// Entries to apply. Answered by `Applied`.
+#[derive(Debug)]
+pub struct ApplyWork {
+    /// There is at least one, unless the work only clears the alarm.
+    pub entries: Vec<AppliedEntry>,
+    /// First clear the state machine's alarm, unless that is set to a later time than this.
+    pub woken_at_ms: Option<u64>,
+    /// Takes the results, if some of the entries have idempotency keys.
+    pub keyed: Option<Arc<KeyedResults>>,
+}
+
+/// The most entries in one [`MachineWork::Apply`], and the most requests in one batch.
 pub const BATCH_ENTRIES_MAX: u64 = 4_096;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,15 +1,16 @@
-//! An entry's data: the id of its proposal, then the payload.
+//! An entry's data: the leader's time, the id of its proposal, then the payload.
 //!
 //! The id is three varints (LEB128): the raft id of the replica that the proposal came from, that
 //! replica's boot counter, and a sequence number within the boot. An entry without data is the
-//! empty one that a new leader appends. No id begins with 0, so that byte marks all other forms: a
-//! proposal that has an idempotency key ahead of its id, a tick, and a comparison of states.
+//! empty one that a new leader appends. No id begins with 0, so that byte marks all else: the time,
+//! an idempotency key ahead of the id, a batch, a wake-up, a tick, and a comparison of states.
 
 use std::ops::Deref;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use raft::eraftpb::{Entry, EntryType};
 
+use super::batch_entry::BatchEntry;
 use crate::types::chain::SHARED_BYTES_MIN;
 use crate::types::ids::{Index, NUMBER_LIMIT, RaftId};
 use crate::types::proposal::EntryKey;
@@ -26,13 +27,89 @@ pub struct ProposalId {
 pub const PROPOSAL_ID_BYTES_MAX: usize = 27;
 
 const KEY_MARK: &[u8] = &[0, 2];
+/// A given key has no sequence number, and the digest of its call takes that place.
+const DIGEST_KEY_MARK: &[u8] = &[0, 5];
 /// An idempotency key with its mark.
 const KEY_BYTES: usize = 34;
+const TIME_MARK: &[u8] = &[0, 4];
+/// The time with its mark. Its six bytes last until the year 10889.
+pub const TIME_BYTES: usize = 8;
 /// The most that precedes a payload.
-const HEAD_BYTES_MAX: usize = KEY_BYTES + PROPOSAL_ID_BYTES_MAX;
+const HEAD_BYTES_MAX: usize = TIME_BYTES + KEY_BYTES + PROPOSAL_ID_BYTES_MAX;
+
+/// The proposal that `wake_at` asks for. It has neither an id nor a payload.
+pub const WAKE: &[u8] = &[0, 6];
 
 const TICK_MARK: &[u8] = &[0, 3];
 const TICK_BYTES: usize = 50;
+
+/// What an entry holds.
+pub enum EntryContent<'a> {
+    /// A configuration, or the first entry of a leader.
+    Nothing,
+    Comparison,
+    Tick(KeyTick),
+    Command(Command),
+    Batch(BatchEntry<'a>),
+    /// No replica accepts such an entry.
+    Unknown,
+}
+
+/// A proposal that the state machine gets as it is.
+pub struct Command {
+    /// `None` for the one that `wake_at` has asked for.
+    pub id: Option<ProposalId>,
+    pub key: Option<EntryKey>,
+    /// 0 below feature level 3.
+    pub time_ms: u64,
+    /// Where the payload begins.
+    pub head_bytes: usize,
+}
+
+impl EntryContent<'_> {
+    #[inline]
+    pub fn of(entry: &Entry) -> EntryContent<'_> {
+        let data = &entry.data[..];
+        if entry.entry_type != EntryType::EntryNormal || data.is_empty() {
+            return EntryContent::Nothing;
+        }
+        let (time_ms, proposal) = split_time(data);
+        if let Some((id, head_bytes)) = ProposalId::read(data) {
+            let key = read_key(proposal);
+            return EntryContent::Command(Command { id: Some(id), key, time_ms, head_bytes });
+        }
+        if proposal == WAKE {
+            return EntryContent::Command(Command {
+                id: None,
+                key: None,
+                time_ms,
+                head_bytes: data.len(),
+            });
+        }
+        if data == COMPARE_STATES {
+            return EntryContent::Comparison;
+        }
+        let batch = BatchEntry::of(data).map(EntryContent::Batch);
+        batch.or(KeyTick::of(entry).map(EntryContent::Tick)).unwrap_or(EntryContent::Unknown)
+    }
+
+    /// Its time, if it serves the state machine's alarm.
+    pub fn woken_at_ms(&self) -> Option<u64> {
+        match *self {
+            EntryContent::Command(Command { id: None, time_ms, .. })
+            | EntryContent::Batch(BatchEntry { has_woken: true, time_ms, .. }) => Some(time_ms),
+            _ => None,
+        }
+    }
+}
+
+/// What the data of a proposal has besides its id, by the group's feature level.
+#[derive(Clone, Copy, Default)]
+pub struct ProposalForm {
+    /// Only a leader adds the time.
+    pub time_ms: Option<u64>,
+    pub has_digests: bool,
+}
 
 impl ProposalId {
     pub fn write(&self, buffer: &mut impl BufMut) {
@@ -43,8 +120,10 @@ impl ProposalId {
     }
 
     /// The id in an entry's data, and where the payload begins. `None` if the data has none.
+    #[inline]
     pub fn read(data: &[u8]) -> Option<(ProposalId, usize)> {
-        let mut at = key_bytes(data);
+        let (_, proposal) = split_time(data);
+        let mut at = data.len() - proposal.len() + key_bytes(proposal);
         let raft_id = read_varint(data, &mut at)?;
         let boot = read_varint(data, &mut at)?;
         let sequence = read_varint(data, &mut at)?;
@@ -55,30 +134,87 @@ impl ProposalId {
     }
 }
 
-/// How many bytes at the start of a proposal's data are its idempotency key.
-pub fn key_bytes(data: &[u8]) -> usize {
-    if data.starts_with(KEY_MARK) { KEY_BYTES } else { 0 }
+/// The time at the start of an entry's data, or 0, and what follows it.
+#[inline]
+pub(super) fn split_time(data: &[u8]) -> (u64, &[u8]) {
+    match data.split_first_chunk::<TIME_BYTES>() {
+        Some((time, rest)) if time.starts_with(TIME_MARK) => {
+            (u64::from_le_bytes(*time) >> 16, rest)
+        }
+        _ => (0, data),
+    }
 }
 
-/// The idempotency key of an entry, if it has one.
+pub fn has_time(data: &[u8]) -> bool {
+    data.starts_with(TIME_MARK)
+}
+
+pub(super) fn write_time(buffer: &mut impl BufMut, time_ms: u64) {
+    let mut time = (time_ms << 16).to_le_bytes();
+    time[..TIME_MARK.len()].copy_from_slice(TIME_MARK);
+    buffer.put_slice(&time);
+}
+
+/// Copies forwarded proposals, each behind the leader's time. Short ones share allocations.
+pub fn add_time(proposals: &mut [Bytes], time_ms: u64) {
+    let mut left_bytes: usize = proposals.iter().map(|data| TIME_BYTES + data.len()).sum();
+    let mut shared = BytesMut::new();
+    for data in proposals {
+        let bytes = TIME_BYTES + data.len();
+        if shared.capacity() < bytes {
+            let is_long = Payload::is_long(data.len());
+            shared =
+                BytesMut::with_capacity(if is_long { bytes } else { left_bytes.min(BLOCK_BYTES) });
+        }
+        left_bytes -= bytes;
+        write_time(&mut shared, time_ms);
+        shared.extend_from_slice(data);
+        *data = shared.split().freeze();
+    }
+}
+
+/// How many bytes at the start of a proposal's data, after any time, are its idempotency key.
+#[inline]
+pub fn key_bytes(data: &[u8]) -> usize {
+    if data.starts_with(KEY_MARK) || data.starts_with(DIGEST_KEY_MARK) { KEY_BYTES } else { 0 }
+}
+
+pub fn has_key(data: &[u8]) -> bool {
+    key_bytes(split_time(data).1) > 0
+}
+
+/// The idempotency key of a command, if it has one.
 pub fn key_of(entry: &Entry) -> Option<EntryKey> {
     if entry.entry_type != EntryType::EntryNormal {
         return None;
     }
-    read_key(&entry.data)
+    read_key(split_time(&entry.data).1)
 }
 
-fn read_key(data: &[u8]) -> Option<EntryKey> {
-    let mut fields = data.get(..KEY_BYTES)?.strip_prefix(KEY_MARK)?;
+/// The idempotency key at the start of a proposal's data, after any time.
+#[inline]
+pub fn read_key(data: &[u8]) -> Option<EntryKey> {
+    let mut fields = data.get(KEY_MARK.len()..key_bytes(data))?;
     let id = fields.get_u128_le();
-    Some(EntryKey { id, sequence: fields.get_u64_le(), begun_after: fields.get_u64_le() })
+    let number = fields.get_u64_le();
+    let (sequence, digest) = if data.starts_with(KEY_MARK) { (number, 0) } else { (0, number) };
+    Some(EntryKey { id, sequence, digest, begun_after: fields.get_u64_le() })
 }
 
-fn write_head(buffer: &mut impl BufMut, key: Option<&EntryKey>, id: ProposalId) {
+fn write_head(
+    buffer: &mut impl BufMut,
+    form: ProposalForm,
+    key: Option<&EntryKey>,
+    id: ProposalId,
+) {
+    if let Some(time_ms) = form.time_ms {
+        write_time(buffer, time_ms);
+    }
     if let Some(key) = key {
-        buffer.put_slice(KEY_MARK);
+        let has_digest = form.has_digests && key.digest != 0;
+        buffer.put_slice(if has_digest { DIGEST_KEY_MARK } else { KEY_MARK });
         buffer.put_u128_le(key.id);
-        buffer.put_u64_le(key.sequence);
+        buffer.put_u64_le(if has_digest { key.digest } else { key.sequence });
         buffer.put_u64_le(key.begun_after);
     }
     id.write(buffer);
@@ -139,16 +275,12 @@ pub fn entry_bytes(entry: &Entry) -> u64 {
 /// The data of an entry at which the members compare their states.
 pub const COMPARE_STATES: &[u8] = &[0, 1];
 
-pub fn asks_for_comparison(entry: &Entry) -> bool {
-    entry.entry_type == EntryType::EntryNormal && entry.data == COMPARE_STATES
-}
-
 /// Whether a leader has appended this normal entry for the library itself.
 pub fn is_internal(entry: &Entry) -> bool {
-    entry.data.is_empty() || asks_for_comparison(entry) || KeyTick::of(entry).is_some()
+    entry.data.is_empty() || entry.data == COMPARE_STATES || KeyTick::of(entry).is_some()
 }
 
-/// The bytes that were proposed. `None` for an entry that no state machine applies.
+/// The bytes that were proposed. `None` unless the entry is a caller's command.
 pub fn payload_of(entry: &Entry) -> Option<&[u8]> {
     let (_, id_bytes) = ProposalId::read(&entry.data)?;
     (entry.entry_type == EntryType::EntryNormal).then(|| &entry.data[id_bytes..])
@@ -175,7 +307,7 @@ pub struct Payload {
 #[derive(Debug)]
 enum PayloadForm {
     Short(Bytes),
-    /// The payload follows `HEAD_BYTES_MAX` bytes of room for the key and the id.
+    /// The payload follows `HEAD_BYTES_MAX` bytes of room for the time, the key and the id.
     Long(BytesMut),
 }
 
@@ -195,7 +327,8 @@ impl Payload {
 
     /// The inverse of [`Payload::dispatch`], for a payload of `bytes`.
     pub fn take_back(data: &Bytes, bytes: usize) -> Payload {
-        Payload::from(data.slice(data.len() - bytes..)).with_key(read_key(data).map(Box::new))
+        let key = read_key(split_time(data).1);
+        Payload::from(data.slice(data.len() - bytes..)).with_key(key.map(Box::new))
     }
 
     pub fn with_key(self, key: Option<Box<EntryKey>>) -> Payload {
@@ -208,25 +341,25 @@ impl Payload {
 
     /// The most that the data of its entry can take.
     pub fn data_bytes_max(&self) -> usize {
-        self.len() + if self.has_key() { HEAD_BYTES_MAX } else { PROPOSAL_ID_BYTES_MAX }
+        self.len() + if self.has_key() { HEAD_BYTES_MAX } else { HEAD_BYTES_MAX - KEY_BYTES }
     }
 
     /// The data of its entry. A short payload is written into `shared`, which must be empty and
     /// have room for it, and is then split off.
-    pub fn dispatch(self, id: ProposalId, shared: &mut BytesMut) -> Bytes {
+    pub fn dispatch(self, id: ProposalId, form: ProposalForm, shared: &mut BytesMut) -> Bytes {
         let key = self.key.as_deref();
         match self.form {
             PayloadForm::Short(payload) => {
                 debug_assert!(shared.is_empty());
                 debug_assert!(shared.capacity() >= PROPOSAL_ID_BYTES_MAX + payload.len());
-                write_head(shared, key, id);
+                write_head(shared, form, key, id);
                 shared.extend_from_slice(&payload);
                 shared.split().freeze()
             }
             PayloadForm::Long(mut buffer) => {
                 let mut written = [0; HEAD_BYTES_MAX];
                 let mut rest = &mut written[..];
-                write_head(&mut rest, key, id);
+                write_head(&mut rest, form, key, id);
                 let room = rest.len();
                 buffer[room..HEAD_BYTES_MAX].copy_from_slice(&written[..HEAD_BYTES_MAX - room]);
                 buffer.advance(room);
@@ -258,7 +391,7 @@ impl Deref for Payload {
     }
 }
 
-fn write_varint(buffer: &mut impl BufMut, mut value: u64) {
+pub(super) fn write_varint(buffer: &mut impl BufMut, mut value: u64) {
     while value >= 0x80 {
         buffer.put_u8(value as u8 | 0x80);
         value >>= 7;
@@ -266,7 +399,7 @@ fn write_varint(buffer: &mut impl BufMut, mut value: u64) {
     buffer.put_u8(value as u8);
 }
 
-fn read_varint(data: &[u8], at: &mut usize) -> Option<u64> {
+pub(super) fn read_varint(data: &[u8], at: &mut usize) -> Option<u64> {
     let mut value = 0u64;
     for position in 0..9 {
         let byte = *data.get(*at)?;
@@ -320,7 +453,9 @@ mod tests {
                 let id =
                     ProposalId { raft_id: RaftId::new(number), boot: number, sequence: number };
                 let mut shared = BytesMut::with_capacity(BLOCK_BYTES);
-                let data = Payload::from(Bytes::from(payload.clone())).dispatch(id, &mut shared);
+                let form = ProposalForm { time_ms: (number > 1).then_some(7), has_digests: true };
+                let data =
+                    Payload::from(Bytes::from(payload.clone())).dispatch(id, form, &mut shared);
                 assert!(shared.is_empty());
                 let (read, id_bytes) = ProposalId::read(&data).unwrap();
                 assert_eq!(read, id);
@@ -334,7 +469,7 @@ mod tests {
         let payload = Payload::long(&[7; SHARED_BYTES_MIN]);
         let address = payload.as_ptr();
         let id = ProposalId { raft_id: RaftId::new(1), boot: 2, sequence: 3 };
-        let data = payload.dispatch(id, &mut BytesMut::new());
+        let data = payload.dispatch(id, ProposalForm::default(), &mut BytesMut::new());
         let (_, id_bytes) = ProposalId::read(&data).unwrap();
         assert_eq!(data[id_bytes..].as_ptr(), address);
     }

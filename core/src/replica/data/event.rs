@@ -6,9 +6,10 @@ use raft::eraftpb::MessageType::{MsgAppend, MsgAppendResponse};
 
 use super::entry::Payload;
 use super::held_log::LogPart;
-use super::key_table::StoredKeys;
 use super::snapshot::{Fetched, SnapshotMeta, SnapshotTaken};
+use super::stored_keys::StoredKeys;
 use crate::log::LogAdmission;
+use crate::machine::Evaluation;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
 use crate::types::error::{Error, Result};
@@ -123,6 +124,13 @@ pub enum ReplicaEvent<C> {
     Applied {
         results: Vec<EntryResult>,
     },
+    /// The outstanding `MachineWork::Evaluate` is done. An error is `EvaluateFailed` with the
+    /// program's message, or `NoSpace` if the log does not admit the effect.
+    Evaluated {
+        result: Result<Evaluation>,
+    },
+    /// The state machine is in `evaluate`. Repeated at every tick while it is.
+    EvaluationObserved,
     /// The state machine failed. The replica goes out of service, but keeps voting if it can; its
     /// pending calls complete with this error's code.
     MachineFailed {
@@ -285,6 +293,7 @@ impl<C> ReplicaEvent<C> {
             ReplicaEvent::Propose { .. }
             | ReplicaEvent::Persisted { .. }
             | ReplicaEvent::Applied { .. }
+            | ReplicaEvent::Evaluated { .. }
             | ReplicaEvent::AnnounceCommit => true,
             _ => false,
         }

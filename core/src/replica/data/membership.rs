@@ -10,6 +10,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::ConfState;
 
+use super::distrust::IndexRange;
 use crate::diagnostics::printable::printable;
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Result};
@@ -57,6 +58,10 @@ pub struct Membership {
     /// What the recoveries have kept of those. 1.0.0-rc.1 does not say.
     #[prost(message, repeated, tag = "10")]
     pub recovered_logs: Vec<RecoveredLog>,
+    /// From each skipped entry to the decision to skip it. The effects in between were computed
+    /// from a state with that entry, and are void.
+    #[prost(message, repeated, tag = "11")]
+    pub voided: Vec<IndexRange>,
 }
 
 /// The last entry of a formation with which a recovery has continued.
@@ -182,6 +187,11 @@ impl Membership {
     /// The first entry that this membership skips, and `before` does not.
     pub fn first_new_skip(&self, before: &Membership) -> Option<Index> {
         self.skipped.iter().copied().filter(|entry| !before.skipped.contains(entry)).min()
+    }
+
+    /// Whether an effect at `index` is void: see [`Membership::voided`].
+    pub fn voids(&self, index: Index) -> bool {
+        self.voided.iter().any(|range| (range.start..range.end).contains(&index))
     }
 
     /// A membership without members.

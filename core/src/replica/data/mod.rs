@@ -2,6 +2,7 @@
 //! sends. Nothing here depends on a part.
 
 pub mod applied_log;
+pub mod batch_entry;
 pub mod clock;
 pub mod conf_change;
 pub mod distrust;
@@ -9,6 +10,7 @@ pub mod effect;
 pub mod entry;
 pub mod event;
 pub mod held_log;
+pub mod kept_results;
 pub mod key_table;
 pub mod membership;
 pub mod memory;
@@ -16,3 +18,4 @@ pub mod meta;
 pub mod options;
 pub mod sleep;
 pub mod snapshot;
+pub mod stored_keys;

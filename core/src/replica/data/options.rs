@@ -31,6 +31,8 @@ pub struct ReplicaOptions {
     /// are. 0 without one.
     pub catalog_feature_level: u32,
     pub machine_kind: MachineKind,
+    /// See [`StateMachine::evaluates_from`](crate::StateMachine::evaluates_from).
+    pub evaluates_from: Option<u64>,
     /// The state machine is the library's own, whose kind an option decides.
     pub is_built_in: bool,
     /// The newest snapshot of the group in this node's store, if it holds a state.
@@ -45,4 +47,11 @@ pub struct ReplicaOptions {
     pub unix_seconds: u64,
     /// A random number, from which the first election timeout is drawn.
     pub jitter: u64,
+}
+
+impl ReplicaOptions {
+    /// Whether proposals are requests at this version of the state machine.
+    pub fn evaluates_at(&self, machine_version: u64) -> bool {
+        self.evaluates_from.is_some_and(|first| machine_version >= first)
+    }
 }

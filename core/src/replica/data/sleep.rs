@@ -30,4 +30,6 @@ pub struct SleepTerms {
     pub fingerprint: u64,
     /// After this many ticks, one of the replica's own timers is due.
     pub alarm_ticks: Option<u64>,
+    /// At this Unix time in milliseconds, a leader must serve its state machine's alarm.
+    pub wake_at_ms: Option<u64>,
 }

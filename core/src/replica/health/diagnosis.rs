@@ -87,7 +87,9 @@ impl<'a, C> Diagnosis<'a, C> {
     }
 
     pub(super) fn machine_has_work(&self) -> bool {
-        !self.machine.is_open() || self.machine.applied() < self.machine.applying()
+        !self.machine.is_open()
+            || self.machine.applied() < self.machine.applying()
+            || self.calls.evaluator().is_delayed(self.cx)
     }
 
     /// Since when the state machine has applied nothing although it has work.

@@ -482,6 +482,8 @@ impl<C> Diagnosis<'_, C> {
         }
         let what = if !self.machine.is_open() {
             "has been opening"
+        } else if self.calls.evaluator().hangs(self.cx) {
+            "has been in `evaluate`, beyond `evaluate_timeout_ms`,"
         } else if self.is_restoring() {
             "has had a snapshot to restore"
         } else if self.is_saving() {

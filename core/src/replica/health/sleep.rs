@@ -12,11 +12,12 @@
 use super::HealthHandler;
 use super::diagnosis::Diagnosis;
 use crate::deliberate::{Bug, is_on};
+use crate::machine::alarm::NEVER;
 use crate::replica::data::clock::{Tick, mix};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::data::sleep::{Liveness, NodeState, SleepTerms};
 use crate::replica::members::{Reports, Roster, needs_introduction};
-use crate::types::ids::{Index, NodeId, RaftId, Term};
+use crate::types::ids::{FEATURE_LEVEL_EFFECTS, Index, NodeId, RaftId, Term};
 use crate::types::message::PeerMessage;
 
 /// A leader sleeps when its log has not grown for this many heartbeats. Sleeping and waking cost
@@ -94,6 +95,7 @@ impl<C> Diagnosis<'_, C> {
             || roster.common_feature_level(&self.cx.options) > roster.membership().feature_level;
         self.machine.applied() == consensus.last_index()
             && !self.machine.is_replaying_keys()
+            && !self.machine.keys().table().has_expired()
             && !(self.cx.is_witness() && consensus.log().compacted_index() < self.released_index())
             && self.calls.is_idle()
             && consensus.is_idle(outbox)
@@ -168,13 +170,14 @@ impl<C> Diagnosis<'_, C> {
         (is_settled && !awaits_standby).then(|| partners.into())
     }
 
-    /// The ticks until a snapshot or a comparison may be due.
+    /// The ticks until a snapshot, a comparison or the expiry of keys may be due.
     fn alarm_ticks(&self, roster: &Roster<'_>) -> Option<u64> {
         let cx = self.cx;
         let machine = self.machine;
         let timers = [
             self.snapshots.next_timer(cx, machine.submitted()),
             machine.comparisons().next_timer(cx, roster, machine.last_user_index()),
+            if roster.leads() { self.calls.key_expiry_at(cx, machine) } else { None },
         ];
         let next = timers.into_iter().flatten().min()?;
         if is_on(Bug::SleepThroughTimers) {
@@ -210,6 +213,11 @@ impl<C> HealthHandler<'_, C> {
         if alarm_ticks.is_some_and(|ticks| ticks <= roster.clock.heartbeat_ticks()) {
             return None;
         }
+        let can_wake = roster.leads() && roster.membership().feature_level >= FEATURE_LEVEL_EFFECTS;
+        let wake_at_ms = (can_wake && self.cx.wake_at_ms != NEVER).then_some(self.cx.wake_at_ms);
+        if wake_at_ms.is_some_and(|at| at <= self.cx.time_ms) {
+            return None;
+        }
         let term = roster.consensus.term();
         let last_index = roster.consensus.last_index();
         let formation = u128::from_be_bytes(self.cx.meta.formation.0) as u64;
@@ -219,7 +227,7 @@ impl<C> HealthHandler<'_, C> {
                 SleepTracker { state: SleepState::Announced, announced_in: term };
             consensus.ping();
         }
-        Some(SleepTerms { partners, fingerprint, alarm_ticks })
+        Some(SleepTerms { partners, fingerprint, alarm_ticks, wake_at_ms })
     }
 
     fn check_followers(&mut self, nodes: &dyn Fn(NodeId) -> Liveness) -> Option<Box<[NodeId]>> {

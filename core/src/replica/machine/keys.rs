@@ -1,78 +1,97 @@
 //! A replica's [`KeyTable`], and what it keeps beside it that may differ between members: the
-//! results of keyed entries, and when it has seen the last key and the last tick.
+//! results of keyed calls, and when it has seen the last key and the last tick.
 //!
-//! The table gets each entry when the state machine would, so both always belong to one index. Only
-//! a state on disk may open ahead of its stored table, which then catches up from the log.
+//! The table gets each entry when the state machine would, so both belong to one index. Only a
+//! state on disk may open at another index than its stored table. The one that is behind then
+//! catches up from the log.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use bytes::Bytes;
 use raft::eraftpb::Entry;
 
 use crate::deliberate::{Bug, is_on};
 use crate::replica::context::Context;
+use crate::replica::data::batch_entry::{BatchEntry, RequestAnswer};
 use crate::replica::data::clock::{Clock, Tick};
-use crate::replica::data::entry::{KeyLimits, KeyTick, key_of};
-use crate::replica::data::key_table::{KeyTable, KeyVerdict, StoredKeys};
+use crate::replica::data::entry::{KeyLimits, KeyTick};
+use crate::replica::data::kept_results::{KeptResults, borrowed};
+use crate::replica::data::key_table::{KeyPlace, KeyTable, KeyVerdict};
+use crate::replica::data::stored_keys::{KeyedResults, SnapshotKeys, StoredKeys};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, Term};
 use crate::types::message::Completion;
+use crate::types::proposal::EntryKey;
 use crate::types::refusal::EntryResult;
-
-/// The most memory for the results of one group.
-const RESULTS_BYTES_MAX: u64 = 32 << 20;
-/// About what a result takes besides its bytes.
-const RESULT_OVERHEAD_BYTES: u64 = 128;
 
 #[derive(Debug, Default)]
 pub struct IdempotencyKeys {
     table: KeyTable,
+    results: KeptResults,
     /// The table has got all entries up to here.
     index: Index,
     /// When it got its last new key, and its last tick. Both were committed by then.
     key_seen_at: Tick,
     tick_seen_at: Tick,
-    results: BTreeMap<Index, (Term, EntryResult)>,
-    results_bytes: u64,
+}
+
+/// What a state machine that has opened with its own state knows of that state.
+pub struct OwnState {
+    /// It has the entries up to here.
+    pub reported: Index,
+    /// It lacks none up to here.
+    pub applied: Index,
+    /// No other member has a state, and so none can decide differently on a key.
+    pub is_only_copy: bool,
 }
 
 impl IdempotencyKeys {
-    /// Continues with the table that the log up to `index` has made.
-    pub fn new(table: KeyTable, index: Index, now: Tick) -> IdempotencyKeys {
-        let key_seen_at = now;
-        let tick_seen_at = now;
-        IdempotencyKeys { table, index, key_seen_at, tick_seen_at, ..IdempotencyKeys::default() }
+    /// Continues with the keys that the log up to `index` has made.
+    pub fn new(stored: Option<Box<StoredKeys>>, index: Index, now: Tick) -> IdempotencyKeys {
+        let StoredKeys { table, results, .. } = *stored.unwrap_or_default();
+        IdempotencyKeys { table, results, index, key_seen_at: now, tick_seen_at: now }
     }
 
-    /// The keys of a state machine that has opened with its own state. That has the entries up to
-    /// `reported`, and lacks none up to `applied`. `None` if the keys are lost.
+    /// The keys for a state, and the index up to which that lacks no entry. `None` if the keys are
+    /// lost, and must come from another member.
     pub fn resume<C>(
         cx: &Context<C>,
         stored: Option<Box<StoredKeys>>,
-        (reported, applied): (Index, Index),
+        OwnState { reported, applied, is_only_copy }: OwnState,
         compacted_index: Index,
-    ) -> Option<IdempotencyKeys> {
+    ) -> Option<(IdempotencyKeys, Index)> {
+        let resume = |stored, index: Index, applied: Index| {
+            let is_hasty = index < applied && is_on(Bug::ForgetTheKeysSinceTheSnapshot);
+            let index = if is_hasty { applied } else { index };
+            Some((IdempotencyKeys::new(stored, index, cx.now()), applied))
+        };
         let Some(keyless_index) = cx.meta.keyless_index else {
-            let table = stored.map(|stored| stored.table).unwrap_or_default();
-            return Some(IdempotencyKeys::new(table, applied, cx.now()));
+            return resume(stored, applied, applied);
         };
-        // The table could not tell which entries a state from before it still needs.
-        let fits = |stored: &StoredKeys| {
+        let stored = stored.filter(|stored| stored.index >= compacted_index);
+        if let Some(&StoredKeys { ref table, index, last_user_index, .. }) = stored.as_deref() {
             // A backup does not say. The meta does, but only for the snapshot that the log follows.
-            let recorded =
-                if stored.index == compacted_index { cx.meta.last_user_index } else { None };
-            let last_user_index = stored.last_user_index.or(recorded);
-            stored.index >= compacted_index && reported >= last_user_index.unwrap_or(stored.index)
-        };
-        let (table, index) = match stored {
-            Some(stored) if fits(&stored) => (stored.table, stored.index),
-            _ if keyless_index >= compacted_index => {
-                (KeyTable::default(), keyless_index.min(applied))
+            let recorded = if index == compacted_index { cx.meta.last_user_index } else { None };
+            if reported >= last_user_index.or(recorded).unwrap_or(index) {
+                return resume(stored, index, applied.max(index));
             }
-            _ => return None,
-        };
-        let is_hasty = index < applied && is_on(Bug::ForgetTheKeysSinceTheSnapshot);
-        Some(IdempotencyKeys::new(table, if is_hasty { applied } else { index }, cx.now()))
+            let must_do = is_only_copy && keyless_index < compacted_index;
+            if table.knows_withheld_after(applied) || must_do {
+                return resume(stored, index, applied);
+            }
+        }
+        if keyless_index >= compacted_index {
+            return resume(None, keyless_index.min(applied), applied);
+        }
+        if !is_only_copy || applied < compacted_index {
+            return None;
+        }
+        tracing::error!(
+            group = cx.group_id(),
+            "the idempotency keys up to index {compacted_index} are lost, and no other member has \
+             them: a repetition of those calls is applied again"
+        );
+        let table = KeyTable::without_limits();
+        resume(Some(Box::new(StoredKeys { table, ..Default::default() })), compacted_index, applied)
     }
 
     pub fn table(&self) -> &KeyTable {
@@ -84,27 +103,96 @@ impl IdempotencyKeys {
     }
 
     pub fn memory_bytes(&self) -> u64 {
-        self.table.memory_bytes() + self.results_bytes
+        self.table.memory_bytes() + self.results.memory_bytes()
     }
 
-    /// Takes the next entry. Returns what becomes of it, if it has a key.
-    pub fn follow(&mut self, entry: &Entry, now: Tick) -> Option<KeyVerdict> {
-        self.index = entry.index;
-        if let Some(tick) = KeyTick::of(entry) {
-            self.table.tick(entry.index, &tick);
-            if self.table.tick_index() == entry.index {
+    /// Limits the memory for results.
+    pub fn set_share(&mut self, share_bytes: u64) {
+        self.results.set_share(share_bytes);
+    }
+
+    /// For a snapshot. `awaited` are the results that the state machine has yet to return.
+    pub fn for_snapshot(&self, awaited: Vec<Arc<KeyedResults>>, level: u32) -> SnapshotKeys {
+        SnapshotKeys::new(&self.table, &self.results, awaited, level)
+    }
+
+    /// Takes an entry without keys. Returns whether it is new to the table.
+    pub fn pass(&mut self, index: Index) -> bool {
+        let is_new = index > self.index;
+        self.index = self.index.max(index);
+        is_new
+    }
+
+    pub fn follow_tick(&mut self, index: Index, tick: &KeyTick, now: Tick) {
+        if self.pass(index) {
+            self.table.tick(index, tick);
+            self.results.remove_through(self.table.expired_index());
+            if self.table.tick_index() == index {
                 self.tick_seen_at = now;
             }
-            return None;
         }
-        let verdict = self.table.admit(entry.index, &key_of(entry)?);
-        if let KeyVerdict::New { replaces } = verdict {
-            self.key_seen_at = now;
-            if let Some((_, result)) = replaces.and_then(|index| self.results.remove(&index)) {
-                self.results_bytes -= memory_bytes(&result);
+    }
+
+    /// Takes a command with a key, and returns what becomes of it.
+    pub fn follow_command(&mut self, index: Index, key: &EntryKey, now: Tick) -> KeyVerdict {
+        if !self.pass(index) {
+            // The command is from an earlier run of this node, so no caller learns the reason.
+            let is_withheld =
+                self.table.has_withheld(index, key) && !is_on(Bug::ApplyWhatTheKeysHaveWithheld);
+            return if is_withheld { KeyVerdict::Barred } else { KeyVerdict::New };
+        }
+        let verdict = self.table.verdict(key, 0);
+        match verdict {
+            KeyVerdict::New => self.record(KeyPlace::of_command(index), key, now),
+            _ => self.table.withhold(index),
+        }
+        verdict
+    }
+
+    /// Takes a batch. The results of one that `is_void` are not true of the state.
+    pub fn follow_batch(
+        &mut self,
+        entry: &Entry,
+        batch: &BatchEntry<'_>,
+        is_void: bool,
+        now: Tick,
+    ) {
+        // A group that has had no tick has had no key.
+        if !self.pass(entry.index) || self.table.limits().keys_max == 0 {
+            return;
+        }
+        for request in batch.requests() {
+            let (key, result) = match (request.key, request.answer) {
+                (Some(key), RequestAnswer::Result(result)) => (key, Ok(result)),
+                (Some(key), RequestAnswer::Refusal(message)) => (key, Err(message)),
+                _ => continue,
+            };
+            let place = KeyPlace { index: entry.index, position: request.position };
+            self.record(place, &key, now);
+            if !is_void {
+                self.results.keep(place, entry.term, result);
             }
         }
-        Some(verdict)
+    }
+
+    fn record(&mut self, place: KeyPlace, key: &EntryKey, now: Tick) {
+        self.key_seen_at = now;
+        if let Some(previous) = self.table.record(place, key) {
+            self.results.remove(previous);
+        }
+    }
+
+    /// Keeps what `apply` has returned for a command whose key was new.
+    pub fn keep_result(&mut self, index: Index, term: Term, result: &EntryResult) {
+        let place = KeyPlace::of_command(index);
+        if self.table.holds(place) {
+            self.results.keep(place, term, borrowed(result));
+        }
+    }
+
+    /// Called at every tick of the clock.
+    pub fn free_some_expired(&mut self) {
+        self.table.free_some_expired();
     }
 
     /// What a leader can vouch for now.
@@ -118,38 +206,29 @@ impl IdempotencyKeys {
         }
     }
 
-    /// Keeps the result of an entry whose key was new, in place of the oldest ones if all would
-    /// exceed `share_bytes`.
-    pub fn keep_result(
-        &mut self,
-        index: Index,
-        term: Term,
-        result: &EntryResult,
-        share_bytes: u64,
-    ) {
-        let bytes_max = share_bytes.min(RESULTS_BYTES_MAX);
-        if memory_bytes(result) > bytes_max {
-            return;
+    /// When a tick of the log would let the oldest keys expire, if there are any.
+    pub fn expires_at(&self, clock: &Clock, window_ms: u64) -> Option<Tick> {
+        if self.table.last_index() <= self.table.expired_index() {
+            return None;
         }
-        // The result may be a small part of a large buffer.
-        let copy = result.as_deref().map(Bytes::copy_from_slice).map_err(Clone::clone);
-        self.results_bytes += memory_bytes(result);
-        if let Some((_, earlier)) = self.results.insert(index, (term, copy)) {
-            self.results_bytes -= memory_bytes(&earlier);
-        }
-        while let Some(oldest) = self.results.first_entry() {
-            if self.results_bytes <= bytes_max && *oldest.key() > self.table.expired_index() {
-                break;
+        Some(match self.table.oldest_age_ms() {
+            Some(age_ms) => {
+                clock.after_at_least(self.tick_seen_at, window_ms.saturating_sub(age_ms))
             }
-            self.results_bytes -= memory_bytes(&oldest.remove().1);
-        }
+            None => clock.after_at_least(self.key_seen_at, window_ms),
+        })
     }
 
-    /// How the call of an entry ends that has not reached `apply`, once all before it have.
+    /// How a call ends that has not reached the state machine, once all before it have.
     pub fn answer(&self, verdict: KeyVerdict) -> Result<Completion> {
         match verdict {
-            KeyVerdict::New { .. } => unreachable!("the state machine answers a new key"),
-            KeyVerdict::Repeated { first_index } => self.first_result(first_index),
+            KeyVerdict::New => unreachable!("the state machine answers a new key"),
+            KeyVerdict::Repeated { first } => self.first_result(first),
+            KeyVerdict::Conflict => {
+                let message = "the `idempotency_key` was already used for a call with other bytes: \
+                               give each call its own key, and repeat a call unchanged";
+                Err(Error::rejected(Code::IdempotencyConflict, message))
+            }
             KeyVerdict::Barred => {
                 let message = "the call has outlasted `idempotency_window_ms`, so the group may \
                                have forgotten its key, and does not apply it";
@@ -166,8 +245,9 @@ impl IdempotencyKeys {
         }
     }
 
-    fn first_result(&self, index: Index) -> Result<Completion> {
-        let Some((term, result)) = self.results.get(&index).cloned() else {
+    fn first_result(&self, first: KeyPlace) -> Result<Completion> {
+        let index = first.index;
+        let Some((term, result)) = self.results.get(first).cloned() else {
             let message = format!(
                 "entry {index} had this idempotency key and has reached `apply`, but this member \
                  no longer has its result"
@@ -177,9 +257,4 @@ impl IdempotencyKeys {
         };
         Ok(Completion { index, term, result: result? })
     }
-}
-
-fn memory_bytes(result: &EntryResult) -> u64 {
-    let bytes = result.as_ref().map_or_else(|refusal| refusal.message().len(), Bytes::len);
-    bytes as u64 + RESULT_OVERHEAD_BYTES
 }

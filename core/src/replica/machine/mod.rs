@@ -7,6 +7,7 @@
 mod comparison;
 mod keys;
 mod queue;
+mod reading;
 pub mod released_log;
 mod replay;
 mod restore;
@@ -20,17 +21,18 @@ pub use self::comparison::Comparisons;
 pub use self::keys::IdempotencyKeys;
 pub use self::queue::ApplyBatch;
 use self::queue::ApplyQueue;
+use self::reading::{EntryReading, Skips};
 pub(crate) use self::replay::Replay;
 use self::restore::RestoreState;
 use self::search::StateSearch;
 pub use self::state::OpenedState;
 use super::consensus::Consensus;
 use super::context::Context;
-use super::data::clock::Tick;
 use super::data::effect::{BATCH_ENTRIES_MAX, MachineWork};
-use super::data::entry::{KeyTick, asks_for_comparison, entry_bytes};
+use super::data::entry::{EntryContent, KeyTick, entry_bytes};
 use super::data::membership::Membership;
 use super::data::memory::OversizedEntry;
+use super::data::stored_keys::SnapshotKeys;
 use super::outbox::{Outbox, Ticket};
 use crate::machine::MachineKind;
 use crate::types::error::{Code, Error, Result};
@@ -184,9 +186,20 @@ impl MachineTracker {
         self.queue.keys()
     }
 
-    /// Whether its idempotency keys are behind its state, and catch up from the log.
+    /// The idempotency keys of the state that it reaches with the work that it has now.
+    pub fn keys_for_snapshot(&self, feature_level: u32) -> SnapshotKeys {
+        self.queue.keys_for_snapshot(feature_level)
+    }
+
+    /// Called at every tick.
+    pub fn free_expired_keys(&mut self) {
+        self.queue.keys_mut().free_some_expired();
+    }
+
+    /// Whether its idempotency keys and its state are at different indexes, so that one of them
+    /// catches up from the log.
     pub fn is_replaying_keys(&self) -> bool {
-        self.has_state() && self.queue.next_index() <= self.submitted()
+        self.has_state() && self.keys().index() != self.submitted()
     }
 
     pub fn unapplied_bytes(&self) -> u64 {
@@ -357,43 +370,47 @@ impl MachineTracker {
 
     /// Gives the idempotency keys those of the next entries that the state machine already has.
     /// Returns the others.
-    pub fn replay_keys<'a>(&mut self, entries: &'a [Entry], now: Tick) -> &'a [Entry] {
+    pub fn replay_keys<'a, C>(
+        &mut self,
+        cx: &Context<C>,
+        membership: &Membership,
+        entries: &'a [Entry],
+    ) -> &'a [Entry] {
         let count = entries.partition_point(|entry| entry.index <= self.submitted());
+        let skips = Skips { membership, void_through: cx.meta.void_through };
         for entry in &entries[..count] {
             assert_eq!(entry.index, self.queue.next_index(), "the keys must not miss an entry");
-            self.queue.keys_mut().follow(entry, now);
+            let mut reading = EntryReading { keys: self.queue.keys_mut(), skips, now: cx.now() };
+            reading.follow(entry, &EntryContent::of(entry));
         }
         &entries[count..]
     }
 
-    /// Hands over a batch, in which only the last entry may ask for a comparison. `boot` is the one
-    /// in the ids of this replica's proposals. Returns the sequences of those that the group skips.
-    pub fn submit<C>(
+    /// Hands over the first of the next entries as a batch, and returns the others. `boot` is the
+    /// one in the ids of this replica's proposals.
+    pub fn submit<'a, C>(
         &mut self,
         cx: &mut Context<C>,
         membership: &Membership,
         boot: u64,
-        entries: &[Entry],
-    ) -> Vec<u64> {
-        let (visible, skipped) =
-            self.queue.submit(entries, (cx.raft_id(), boot), membership, cx.now());
-        if !visible.is_empty() {
-            cx.outbox.submit(MachineWork::Apply { entries: visible });
+        entries: &'a [Entry],
+    ) -> &'a [Entry] {
+        self.queue.keys_mut().set_share(cx.shares.backlog_bytes / 2);
+        let skips = Skips { membership, void_through: cx.meta.void_through };
+        let submission = self.queue.submit(entries, (cx.raft_id(), boot), skips, cx.now());
+        if let Some(work) = submission.work {
+            cx.outbox.submit(MachineWork::Apply(work));
         }
-        if let Some(last) = entries.last().filter(|last| asks_for_comparison(last)) {
-            self.comparisons.on_submitted(cx, last.index);
+        if submission.compares {
+            self.comparisons.on_submitted(cx, self.queue.submitted());
         }
-        skipped
+        &entries[submission.count..]
     }
 
     /// The state machine has applied its oldest batch. Returns that batch.
     ///
     /// **Errors**: `ApplyFailed` unless there is one result for each entry.
-    pub fn on_applied<C>(
-        &mut self,
-        cx: &Context<C>,
-        results: &[EntryResult],
-    ) -> Result<Option<ApplyBatch>> {
+    pub fn on_applied(&mut self, results: &[EntryResult]) -> Result<Option<ApplyBatch>> {
         let expected = self.queue.oldest().map(|batch| batch.entries.len());
         if expected != Some(results.len()) {
             let message = format!(
@@ -404,16 +421,15 @@ impl MachineTracker {
             return Err(Error::unknown(Code::ApplyFailed, message));
         }
         let Some(batch) = self.queue.finish_oldest() else { return Ok(None) };
-        let share_bytes = cx.shares.backlog_bytes / 2;
-        for (entry, result) in batch.entries.iter().zip(results).filter(|(it, _)| it.has_key) {
-            self.queue.keys_mut().keep_result(entry.index, entry.term, result, share_bytes);
+        for &(position, index, term) in batch.keyed.iter().flat_map(|keyed| &keyed.commands) {
+            self.queue.keys_mut().keep_result(index, term, &results[position]);
         }
         Ok(Some(batch))
     }
 
     /// Finishes the oldest batch if it has only internal entries.
     pub fn finish_internal_batch(&mut self) -> Option<ApplyBatch> {
-        self.queue.oldest().filter(|batch| batch.entries.is_empty())?;
+        self.queue.oldest().filter(|batch| !batch.has_work)?;
         self.queue.finish_oldest()
     }
 

@@ -5,17 +5,18 @@
 //! payloads are read again from the entry cache or the disk.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
-use raft::eraftpb::{Entry, EntryType};
+use raft::eraftpb::Entry;
 
 use super::keys::IdempotencyKeys;
+use super::reading::{CallEnd, EntryReading, Skips};
 use crate::replica::data::clock::Tick;
-use crate::replica::data::entry::{ProposalId, entry_bytes, is_internal};
-use crate::replica::data::key_table::{KeyTable, KeyVerdict};
-use crate::replica::data::membership::Membership;
+use crate::replica::data::effect::ApplyWork;
+use crate::replica::data::entry::{EntryContent, ProposalId, entry_bytes};
 use crate::replica::data::memory::{MemoryShares, OversizedEntry};
+use crate::replica::data::stored_keys::{KeyedResults, SnapshotKeys, StoredKeys};
 use crate::types::ids::{Index, RaftId, Term};
-use crate::types::message::AppliedEntry;
 
 /// Limit on batches outstanding at the state machine.
 const OUTSTANDING_MAX: usize = 4;
@@ -29,7 +30,15 @@ pub struct SubmittedEntry {
     pub term: Term,
     /// The sequence number of its proposal, if this replica made it in this boot; otherwise 0.
     pub sequence: u64,
-    pub has_key: bool,
+}
+
+/// What [`ApplyQueue::submit`] has taken.
+pub struct Submission {
+    /// How many entries; at least one.
+    pub count: usize,
+    pub work: Option<ApplyWork>,
+    /// Whether the last one asks for a comparison.
+    pub compares: bool,
 }
 
 /// Entries that were submitted together. `entries` is empty if the state machine sees none of them:
@@ -37,9 +46,11 @@ pub struct SubmittedEntry {
 #[derive(Debug, Default)]
 pub struct ApplyBatch {
     pub entries: Vec<SubmittedEntry>,
-    /// This replica's proposals that their idempotency keys keep from the state machine, by their
-    /// sequence numbers.
-    pub withheld: Vec<(u64, KeyVerdict)>,
+    /// This replica's proposals that get no result from `apply`, by their sequence numbers.
+    pub ended: Vec<(u64, CallEnd)>,
+    pub keyed: Option<Arc<KeyedResults>>,
+    /// Whether the driver answers it.
+    pub has_work: bool,
     /// Everything up to here is applied once the batch is.
     pub through: Index,
     pub through_term: Term,
@@ -80,7 +91,7 @@ impl ApplyQueue {
     pub fn new(applied: Index, applying: Index) -> ApplyQueue {
         let submitted = applied;
         let counted_from = applying;
-        let keys = IdempotencyKeys::new(KeyTable::default(), applied, 0);
+        let keys = IdempotencyKeys::new(None, applied, 0);
         ApplyQueue { applied, submitted, applying, counted_from, keys, ..ApplyQueue::default() }
     }
 
@@ -225,74 +236,90 @@ impl ApplyQueue {
         self.reading.take_if(|(first, _)| *first == low).map(|(_, bytes_max)| bytes_max)
     }
 
-    /// Records the next entries as submitted. Returns those that the state machine sees, without
-    /// their proposal ids, and the sequence numbers of this replica's proposals that the group
-    /// skips.
+    /// Records the first of the next entries as submitted. They end with a comparison, since the
+    /// state is hashed right after that. They end before a wake-up, since the alarm is cleared
+    /// right before that.
     pub fn submit(
         &mut self,
         entries: &[Entry],
         (raft_id, boot): (RaftId, u64),
-        membership: &Membership,
+        skips: Skips<'_>,
         now: Tick,
-    ) -> (Vec<AppliedEntry>, Vec<u64>) {
+    ) -> Submission {
         let first = entries.first().map(|entry| entry.index);
         assert_eq!(first, Some(self.submitted + 1), "the state machine must not miss an entry");
         assert_eq!(first, Some(self.next_index()), "the keys must not miss an entry");
+        let own_sequence = |id: Option<ProposalId>| {
+            id.filter(|id| id.raft_id == raft_id && id.boot == boot).map(|id| id.sequence)
+        };
+        let mut reading = EntryReading { keys: &mut self.keys, skips, now };
         let mut visible = Vec::with_capacity(entries.len());
-        let mut skipped = Vec::new();
+        let mut keyed = Vec::new();
+        let mut woken_at_ms = None;
+        let mut compares = false;
         let mut batch =
             ApplyBatch { entries: Vec::with_capacity(entries.len()), ..ApplyBatch::default() };
         for entry in entries {
-            batch.through = entry.index;
-            batch.through_term = entry.term;
+            let Entry { index, term, .. } = *entry;
+            let content = EntryContent::of(entry);
+            if let Some(time_ms) = content.woken_at_ms() {
+                if Some(index) != first {
+                    break;
+                }
+                woken_at_ms = Some(time_ms);
+            }
+            batch.through = index;
+            batch.through_term = term;
             batch.held_bytes += entry_bytes(entry);
-            if entry.index > self.counted_from {
+            if index > self.counted_from {
                 batch.bytes += entry_bytes(entry);
             }
-            // A skipped entry uses up its key, so the table does not depend on when a member has
-            // learned of the skip, and no retry brings the entry back.
-            let verdict = self.keys.follow(entry, now);
-            if entry.entry_type != EntryType::EntryNormal || is_internal(entry) {
-                continue;
+            let (applied, end) = reading.follow(entry, &content);
+            let mut sequence = None;
+            match content {
+                EntryContent::Command(command) => {
+                    sequence = own_sequence(command.id);
+                    match end {
+                        Some(end) => batch.ended.extend(sequence.map(|sequence| (sequence, end))),
+                        None if command.key.is_some() => keyed.push((visible.len(), index, term)),
+                        None => {}
+                    }
+                }
+                EntryContent::Batch(requests) => {
+                    batch.ended.extend(requests.requests().filter_map(|request| {
+                        Some((
+                            own_sequence(request.id)?,
+                            reading.end_request(entry, request.answer),
+                        ))
+                    }));
+                }
+                EntryContent::Comparison => {
+                    compares = true;
+                    break;
+                }
+                _ => {}
             }
-            let (id, id_bytes) = match ProposalId::read(&entry.data) {
-                Some((id, id_bytes)) => (Some(id), id_bytes),
-                None => (None, 0),
-            };
-            let own = id.filter(|id| id.raft_id == raft_id && id.boot == boot);
-            let sequence = own.map_or(0, |id| id.sequence);
-            let first_index = match verdict {
-                Some(KeyVerdict::Repeated { first_index }) => first_index,
-                _ => entry.index,
-            };
-            if membership.skipped.contains(&first_index) {
-                skipped.extend(own.map(|id| id.sequence));
-                continue;
+            if let Some(applied) = applied {
+                batch.entries.push(SubmittedEntry { index, term, sequence: sequence.unwrap_or(0) });
+                visible.push(applied);
             }
-            if let Some(verdict) = verdict.filter(|it| !matches!(it, KeyVerdict::New { .. })) {
-                batch.withheld.extend(own.map(|id| (id.sequence, verdict)));
-                continue;
-            }
-            let has_key = verdict.is_some();
-            batch.entries.push(SubmittedEntry {
-                index: entry.index,
-                term: entry.term,
-                sequence,
-                has_key,
-            });
-            let data = entry.data.slice(id_bytes..);
-            visible.push(AppliedEntry {
-                index: entry.index,
-                term: entry.term,
-                machine_version: membership.machine_version_at(entry.index),
-                data,
-            });
         }
         assert!(batch.through <= self.applying, "only committed entries are applied");
+        let count = (batch.through - self.submitted) as usize;
         self.submitted = batch.through;
         self.last_user_index = visible.last().map_or(self.last_user_index, |entry| entry.index);
+        batch.keyed = (!keyed.is_empty()).then(|| Arc::new(KeyedResults::new(keyed)));
+        batch.has_work = !visible.is_empty() || woken_at_ms.is_some();
+        let work = ApplyWork { entries: visible, woken_at_ms, keyed: batch.keyed.clone() };
+        let work = batch.has_work.then_some(work);
         self.outstanding.push_back(batch);
-        (visible, skipped)
+        Submission { count, work, compares }
+    }
+
+    /// The idempotency keys as of the last submitted entry.
+    pub fn keys_for_snapshot(&self, feature_level: u32) -> SnapshotKeys {
+        let awaited = self.outstanding.iter().filter_map(|batch| batch.keyed.clone());
+        self.keys.for_snapshot(awaited.collect(), feature_level)
     }
 
     /// The first and last index of the batch that the state machine is applying.
@@ -333,8 +360,13 @@ impl ApplyQueue {
         }
     }
 
-    pub fn on_restored(&mut self, last_user_index: Index, table: KeyTable, now: Tick) {
-        self.keys = IdempotencyKeys::new(table, self.submitted, now);
+    pub fn on_restored(
+        &mut self,
+        last_user_index: Index,
+        keys: Option<Box<StoredKeys>>,
+        now: Tick,
+    ) {
+        self.keys = IdempotencyKeys::new(keys, self.submitted, now);
         self.applied = self.submitted;
         self.changed_index = self.submitted;
         self.last_user_index = last_user_index;

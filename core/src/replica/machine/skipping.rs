@@ -5,6 +5,9 @@
 //! skip the entry on all members. The decision is a part of the membership: every member knows it
 //! before its state machine gets the entry, also after a restart or from a snapshot.
 //!
+//! The effects between the entry and the decision were computed from a state with the entry, so
+//! the skip voids them.
+//!
 //! A member that has applied the entry anyway, perhaps because its program is newer, has diverged
 //! from the others. It gets the state of a member that has skipped the entry.
 
@@ -234,6 +237,7 @@ impl MachineTracker {
             (index, index)
         };
         cx.meta.distrusted.take_last_resort(same_states, recovered_at);
+        cx.meta.void_through = recovered_at;
         self.gated_by = cx.sync_meta();
     }
 

@@ -1,6 +1,7 @@
 //! How the state machine gets its state: when it opens, from a snapshot of the leader, or from
 //! another member after it has lost its own.
 
+use super::keys::OwnState;
 use super::restore::RestoreState;
 use super::{IdempotencyKeys, MachineStatus, MachineTracker};
 use crate::deliberate::{Bug, is_on};
@@ -9,9 +10,9 @@ use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::distrust::Distrust;
 use crate::replica::data::effect::MachineWork;
-use crate::replica::data::key_table::StoredKeys;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::{FORMATION_INDEX, SnapshotMeta};
+use crate::replica::data::stored_keys::StoredKeys;
 use crate::replica::members::{Members, Roster};
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::error::{Code, Error, Result};
@@ -130,14 +131,15 @@ impl MachineTracker {
             && cx.meta.last_user_index.is_some_and(|last| reported >= last);
         let applied =
             reported.max(if lacks_nothing { compacted } else { commit.min(FORMATION_INDEX) });
-        let keys = IdempotencyKeys::resume(cx, stored, (reported, applied), compacted);
+        let is_only_copy = is_only_holder(cx, membership) || is_source(cx, membership, compacted);
+        let own = OwnState { reported, applied, is_only_copy };
+        let keys = IdempotencyKeys::resume(cx, stored, own, compacted);
         let has_keys = keys.is_some();
-        let keys = keys.unwrap_or_default();
-        // The state machine lacks no entry that the stored keys have got.
-        if keys.index() > applied {
+        let (keys, applied) = keys.unwrap_or((IdempotencyKeys::default(), applied));
+        // The stored keys have got only committed entries.
+        if keys.index() > reported {
             consensus.raise_commit_index(keys.index());
         }
-        let applied = applied.max(keys.index());
         let skips = u64::from(applied < commit && is_on(Bug::SkipAnEntryAfterARestart));
         let repeats = u64::from(applied > compacted && is_on(Bug::ApplyTwiceAfterARestart));
         self.queue.begin(applied + skips - repeats, reported, keys);
@@ -149,9 +151,7 @@ impl MachineTracker {
         let is_alone = !membership.members.is_empty() && is_only_holder(cx, membership);
         let cause = match distrusted.reason(reported) {
             None if applied >= compacted && !has_keys => {
-                "has no stored snapshot with its idempotency keys (`apply` must store the index of \
-                 every entry, also of one that it refuses)"
-                    .to_string()
+                "has no stored snapshot with its idempotency keys".to_string()
             }
             None if applied >= compacted => {
                 return OpenedState::Resumed {
@@ -339,9 +339,8 @@ impl MachineTracker {
         self.restore.enter(RestoreState::Idle);
         self.search.on_restored();
         self.on_synced(meta.index);
-        let table = keys.map(|keys| keys.table).unwrap_or_default();
         let unknown = if cx.has_on_disk_machine() { meta.index } else { 0 };
-        self.queue.on_restored(cx.meta.last_user_index.unwrap_or(unknown), table, cx.now());
+        self.queue.on_restored(cx.meta.last_user_index.unwrap_or(unknown), keys, cx.now());
         cx.outbox.emit(GroupEvent::SnapshotInstalled { index: meta.index });
         Ok(Some((meta, snapshot_wanted)))
     }
@@ -383,6 +382,12 @@ const WAITS: &str = "the replica waits for a snapshot of another member";
 /// Whether no other member has a state to send. The survivors of a recovery get theirs from here.
 fn is_only_holder<C>(cx: &Context<C>, membership: &Membership) -> bool {
     membership.full_members().all(|member| member.raft_id() == cx.raft_id() || member.awaits_vote)
+}
+
+/// Whether this is the one voter of a recovered group, and has taken no snapshot since.
+fn is_source<C>(cx: &Context<C>, membership: &Membership, compacted_index: Index) -> bool {
+    membership.recovered_logs.last().is_some_and(|log| log.index >= compacted_index)
+        && membership.voters().all(|voter| voter.raft_id() == cx.raft_id())
 }
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {

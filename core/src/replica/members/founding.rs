@@ -17,7 +17,7 @@ use crate::replica::context::Context;
 use crate::replica::data::meta::{FounderVersions, Meta, chartered_formation_id};
 use crate::types::charter::{Charter, admits, generation_of};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::Uuid;
+use crate::types::ids::{FEATURE_LEVEL_EFFECTS, Uuid};
 
 /// Checks the meta from the log against the charter. Returns whether it is only the tombstone of an
 /// earlier group, which the charter supersedes.
@@ -70,9 +70,14 @@ pub fn proceed<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
         return Ok(Unformed::Fetching(bootstrap));
     }
     // The leader learns later, from heartbeat responses, which feature level the members support.
+    // But a program that evaluates from the first entry on has the level that effects need.
     let versions =
         FounderVersions { machine_version: charter.machine_version, ..FounderVersions::default() };
-    let mut membership = first_membership(founders, not_below_backup(cx, versions));
+    let mut versions = not_below_backup(cx, versions);
+    if cx.options.evaluates_at(versions.machine_version) {
+        versions.feature_level = versions.feature_level.max(FEATURE_LEVEL_EFFECTS);
+    }
+    let mut membership = first_membership(founders, versions);
     membership.has_predecessor = backup.is_some();
     membership.check_machine_version(cx.options.group.machine_version)?;
     cx.meta.raft_id = initial_raft_id(own);

@@ -141,7 +141,7 @@ pub struct HeldGroup {
     /// As last recorded: see [`memberships`]. Empty unless the replica has a log.
     pub members: Vec<status::Member>,
     /// The index up to which the state must come from a snapshot, because the log lacks those
-    /// entries. `None` if it lacks none, or the state is on disk and needs no stored keys.
+    /// entries. `None` if it lacks none, or the state is on disk.
     pub snapshot_index_min: Option<Index>,
 }
 
@@ -154,10 +154,9 @@ impl HeldGroup {
         let meta = Meta::from_bytes(&group.meta)?;
         let membership = recorded_membership(group, &meta)?.unwrap_or_default();
         let Meta { raft_id, formation, generation, successor, last_user_index, .. } = meta;
-        let has_stored_keys = meta.keyless_index.is_some_and(|it| it < group.compacted_index);
         let needs_snapshot = group.compacted_index > FORMATION_INDEX
             && !meta.is_witness
-            && (last_user_index.is_none() || has_stored_keys);
+            && last_user_index.is_none();
         let is_catalog = meta.catalog == group.group_id;
         let restoring = group.unrestored.filter(|(snapshot, _)| !snapshot.is_nil());
         Ok(HeldGroup {

@@ -21,7 +21,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::{ConfChange, plan};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::types::change::{Change, ChangeKind};
-use crate::types::ids::RaftId;
+use crate::types::ids::{FEATURE_LEVEL_EFFECTS, RaftId};
 use crate::types::message::{PeerIdentity, PeerMessage};
 
 /// Whether the membership lacks this member's text or version, or could use a newer version.
@@ -252,7 +252,13 @@ impl<C> ChangeHandler<'_, C> {
         let membership = self.members.membership();
         // The membership is not enough: a program may have been downgraded since it was introduced.
         let running = |id| reports.report_of(id).map_or(0, |r| r.machine_version);
-        let version_max = membership.full_ids().map(running).min().unwrap_or(0);
+        let mut version_max = membership.full_ids().map(running).min().unwrap_or(0);
+        // A version with effects would stop all proposals until a witness is upgraded too.
+        if let Some(first) = self.cx.options.evaluates_from
+            && membership.feature_level < FEATURE_LEVEL_EFFECTS
+        {
+            version_max = version_max.min(first.saturating_sub(1));
+        }
         let rises =
             membership.common_machine_version().min(version_max) > membership.machine_version();
         let differs =

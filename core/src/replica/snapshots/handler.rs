@@ -13,6 +13,7 @@ use crate::replica::data::effect::{MachineWork, SendSnapshot};
 use crate::replica::data::held_log::LogPart;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::SnapshotMeta;
+use crate::replica::data::stored_keys::SnapshotKeys;
 use crate::replica::machine::MachineTracker;
 use crate::replica::members::{Members, Roster, witness};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
@@ -58,14 +59,14 @@ impl<C> SnapshotHandler<'_, C> {
 
     /// Begins the snapshot that is needed, unless the state cannot be identified yet.
     pub fn begin(&mut self) {
-        let Some(meta) = self.identify_state() else { return };
+        let Some((meta, keys)) = self.identify_state() else { return };
         let stagger_percent = self.stagger_percent();
         let Snapshots { schedule, log_size, pause, .. } = &mut *self.snapshots;
         let is_due =
             schedule.need(self.cx, log_size, self.machine.submitted(), stagger_percent).is_some();
         log_size.mark_end();
         pause.begin(self.cx.now());
-        schedule.begin(self.cx, meta, self.machine.keys().table().encode(), is_due);
+        schedule.begin(self.cx, meta, keys, is_due);
     }
 
     /// The snapshot for a member must contain the newest membership: raft-rs refuses one that does
@@ -77,8 +78,9 @@ impl<C> SnapshotHandler<'_, C> {
     }
 
     /// Gives a new id to the state that the state machine reaches with the work that it has now.
-    /// `None` if it has no usable state, or the membership at that index is not known yet.
-    pub fn identify_state(&mut self) -> Option<SnapshotMeta> {
+    /// Also returns the idempotency keys of that state. `None` if it has no usable state, or the
+    /// membership at that index is not known yet.
+    pub fn identify_state(&mut self) -> Option<(SnapshotMeta, SnapshotKeys)> {
         let machine = &*self.machine;
         let mut index = machine.submitted();
         if machine.is_replaying_keys() {
@@ -101,7 +103,8 @@ impl<C> SnapshotHandler<'_, C> {
             membership = decoded.to_bytes();
         }
         let snapshot = self.snapshots.schedule.next_id(self.cx);
-        Some(SnapshotMeta { snapshot, index, term, membership })
+        let keys = machine.keys_for_snapshot(decoded.feature_level);
+        Some((SnapshotMeta { snapshot, index, term, membership }, keys))
     }
 
     pub fn on_taken(&mut self, taken: SnapshotOutcome) {
@@ -358,11 +361,12 @@ impl<C> SnapshotHandler<'_, C> {
         if !self.cx.has_on_disk_machine() {
             return self.cx.outbox.send_snapshot(send);
         }
-        let Some(SnapshotMeta { snapshot, index, term, membership }) = self.identify_state() else {
+        let Some((SnapshotMeta { snapshot, index, term, membership }, keys)) =
+            self.identify_state()
+        else {
             return self.on_sent(to, false);
         };
         let send = SendSnapshot { snapshot, ..send };
-        let keys = self.machine.keys().table().encode();
         self.cx.outbox.submit(MachineWork::Stream { send, index, term, membership, keys });
     }
 

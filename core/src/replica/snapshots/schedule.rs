@@ -4,8 +4,6 @@
 
 use std::ops::Range;
 
-use bytes::Bytes;
-
 use super::log_size::LogSize;
 use super::retry::{RETRY_ELECTIONS, is_recent};
 use crate::log::LogAdmission;
@@ -15,6 +13,7 @@ use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::meta::snapshot_id;
 use crate::replica::data::snapshot::{SnapshotMeta, SnapshotTaken};
+use crate::replica::data::stored_keys::SnapshotKeys;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, Uuid};
@@ -354,7 +353,13 @@ impl<C> SnapshotSchedule<C> {
         rest_end.or(expires_at)
     }
 
-    pub fn begin(&mut self, cx: &mut Context<C>, meta: SnapshotMeta, keys: Bytes, was_due: bool) {
+    pub fn begin(
+        &mut self,
+        cx: &mut Context<C>,
+        meta: SnapshotMeta,
+        keys: SnapshotKeys,
+        was_due: bool,
+    ) {
         assert!(self.taking.is_none(), "one snapshot is taken at a time");
         let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
         cx.outbox.submit(MachineWork::TakeSnapshot { snapshot, index, term, membership, keys });

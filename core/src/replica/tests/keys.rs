@@ -12,7 +12,7 @@ use crate::types::ids::{Index, NodeId};
 const WINDOW_TICKS: u64 = 20;
 
 fn given(id: u128) -> EntryKey {
-    EntryKey { id, sequence: 0, begun_after: 0 }
+    EntryKey { id, sequence: 0, begun_after: 0, digest: 0 }
 }
 
 fn formed_with(options: impl Fn(NodeId) -> ReplicaOptions) -> World {
@@ -98,7 +98,7 @@ fn a_proposal_keeps_its_key_when_a_new_leader_replaces_its_entry() {
 }
 
 #[test]
-fn only_a_keyed_entry_makes_the_leader_append_a_tick() {
+fn the_leader_appends_a_tick_ahead_of_a_key_and_one_that_frees_it_and_no_other() {
     let mut world = with_limits(10);
     world.propose(2, "a");
     world.run(&[&[1, 2, 3]], 50);
@@ -106,8 +106,15 @@ fn only_a_keyed_entry_makes_the_leader_append_a_tick() {
     world.propose_keyed(2, [("b", given(1))]);
     world.propose_keyed(1, [("c", given(2))]);
     world.propose(2, "d");
-    world.run(&[&[1, 2, 3]], 50);
+    let keys_bytes = |world: &World| {
+        [1, 2, 3].map(|it| world.node(it).replica.as_ref().unwrap().memory().keys_bytes)
+    };
+    world.run(&[&[1, 2, 3]], WINDOW_TICKS);
     assert_eq!(world.tick_count(), 1);
+    assert!(!keys_bytes(&world).contains(&0));
+    world.run(&[&[1, 2, 3]], 5 * WINDOW_TICKS);
+    assert_eq!(world.tick_count(), 2);
+    assert_eq!(keys_bytes(&world), [0; 3]);
 }
 
 #[test]
@@ -154,7 +161,7 @@ fn a_generated_key_takes_one_place_and_each_of_its_calls_bars_the_earlier_ones()
 }
 
 #[test]
-fn a_snapshot_carries_the_keys_to_a_restart_and_to_a_member_that_lags_but_not_the_results() {
+fn a_snapshot_carries_the_keys_and_their_results_to_a_restart_and_to_a_member_that_lags() {
     for options in [options, on_disk] {
         let mut world = formed_with(|node_id| options(node_id, &[1, 2, 3]));
         world.crash(3);
@@ -171,7 +178,7 @@ fn a_snapshot_carries_the_keys_to_a_restart_and_to_a_member_that_lags_but_not_th
             world.restart(node_id).unwrap();
             world.run(&[&[1, 2, 3]], 30);
             let [call, _] = world.propose_keyed(node_id, [("c", given(1)), ("d", given(2))]);
-            assert_eq!(world.code(call), (Code::AlreadyApplied, Outcome::Applied));
+            assert_eq!(world.outcome(call).as_ref().unwrap().result, "a");
         }
         world.assert_all_applied(&["a", "b"]);
     }
@@ -188,7 +195,7 @@ fn a_state_on_disk_whose_stored_keys_are_lost_gets_those_of_another_member() {
     world.restart(3).unwrap();
     world.run(&[&[1, 2, 3]], 30);
     let [call] = world.propose_keyed(3, [("b", given(1))]);
-    assert_eq!(world.code(call), (Code::AlreadyApplied, Outcome::Applied));
+    assert_eq!(world.outcome(call).as_ref().unwrap().result, "a");
     world.assert_all_applied(&["a"]);
 }
 
@@ -233,8 +240,7 @@ fn a_stored_snapshot_of_a_member_in_memory_lets_a_state_on_disk_skip_no_entry() 
     world.crash(3);
     // It had arrived, but was not restored yet. It does not say which entries the state lacks.
     let applied_index = world.restart_without_machine(3).unwrap();
-    let keys =
-        Some(Box::new(StoredKeys { table: Default::default(), index, last_user_index: None }));
+    let keys = Some(Box::new(StoredKeys { index, ..StoredKeys::default() }));
     world.step(3, ReplicaEvent::MachineOpened { applied_index, keys });
     world.run(&[&[1, 2, 3]], 80);
     assert_eq!(world.applied(3), ["first", "second"]);

@@ -7,7 +7,7 @@ use crate::machine::MachineKind;
 use crate::replica::{MachineWork, Membership, ReplicaEvent, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Outcome};
-use crate::types::ids::{NodeId, Uuid};
+use crate::types::ids::{FEATURE_LEVEL, NodeId, Uuid};
 use crate::types::status::{MemberRole, Role};
 
 fn voter(node_id: NodeId) -> Change {
@@ -592,21 +592,21 @@ fn a_group_uses_what_is_new_once_all_members_understand_it_and_refuses_older_one
         restarted
     };
     let mut world = World::formed(3);
-    // No build has level 3 yet.
-    with_level(&mut world, 1, 3).unwrap();
-    with_level(&mut world, 3, 3).unwrap();
+    const NEXT: u32 = FEATURE_LEVEL + 1;
+    with_level(&mut world, 1, NEXT).unwrap();
+    with_level(&mut world, 3, NEXT).unwrap();
     for _ in 0..40 {
         world.settle();
     }
-    assert_eq!(level_of(&world, 1), 2, "node 2 does not understand more");
-    with_level(&mut world, 2, 3).unwrap();
+    assert_eq!(level_of(&world, 1), FEATURE_LEVEL, "node 2 does not understand more");
+    with_level(&mut world, 2, NEXT).unwrap();
     for _ in 0..40 {
         world.settle();
     }
     for node_id in 1..=3 {
-        assert_eq!(level_of(&world, node_id), 3, "as node {node_id} has it");
+        assert_eq!(level_of(&world, node_id), NEXT, "as node {node_id} has it");
     }
-    let error = with_level(&mut world, 3, 2).unwrap_err();
+    let error = with_level(&mut world, 3, FEATURE_LEVEL).unwrap_err();
     assert_eq!(error.code, Code::NewerFormat);
     assert!(error.message.contains("start the node with a newer one"), "{error}");
 }

@@ -260,7 +260,7 @@ fn no_member_waits_until_its_log_is_more_than_twice_its_limit() {
         |options| options.group_mut().snapshot_entries = 50,
         |options| {
             options.group_mut().snapshot_entries = 0;
-            options.group_mut().snapshot_log_bytes = 1_800;
+            options.group_mut().snapshot_log_bytes = 2_200;
         },
     ];
     for limit in limits {

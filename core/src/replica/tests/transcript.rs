@@ -63,7 +63,8 @@ pub fn describe(node_id: NodeId, effects: &Effects<u64>, lines: &mut Vec<String>
     }
     for work in &effects.work {
         line(match work {
-            MachineWork::Apply { entries } => {
+            MachineWork::Evaluate { batch } => format!("evaluate {:?}", batch.requests),
+            MachineWork::Apply(crate::replica::ApplyWork { entries, .. }) => {
                 let entry = entries.iter().map(|e| format!("{} {}", e.index, text(&e.data)));
                 format!("apply {}", entry.collect::<Vec<_>>().join(", "))
             }

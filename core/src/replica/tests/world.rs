@@ -9,7 +9,7 @@ use raft::eraftpb::Entry;
 
 use super::random::Chance;
 use crate::log::{EntryReader, HardState, LogAdmission, Record, RecoveredGroup};
-use crate::machine::MachineKind;
+use crate::machine::{Batch, Evaluation, MachineKind, Refusal};
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::*;
 use crate::replica::{MemoryShares, OversizedEntry};
@@ -133,6 +133,36 @@ pub struct Machine {
     pub entries: Vec<(Index, Bytes)>,
     /// The state machine version at each entry.
     pub versions: Vec<u64>,
+    pub times_ms: Vec<u64>,
+}
+
+impl Machine {
+    /// The result of a request names the number of entries that this state has. The effect joins
+    /// the results, but not that of "read". "no" is refused, "fail" fails, "last" ends the batch,
+    /// and "large" has 600 KiB more.
+    fn evaluate(&self, batch: &Batch) -> Result<Evaluation> {
+        let mut results = Vec::new();
+        let mut effect = Vec::new();
+        for request in &batch.requests {
+            let request = str::from_utf8(request).unwrap();
+            let result = format!("{request}@{}", self.entries.len());
+            match request {
+                "fail" => return Err(Error::rejected(Code::EvaluateFailed, "as requested")),
+                "no" | "read" => {}
+                "large" => effect.push(" ".repeat(600 << 10)),
+                _ => effect.push(result.clone()),
+            }
+            results.push(if request == "no" {
+                Err(Refusal::new(result))
+            } else {
+                Ok(result.into())
+            });
+            if request == "last" {
+                break;
+            }
+        }
+        Ok(Evaluation::new(results, effect.join(",")))
+    }
 }
 
 #[derive(Clone)]
@@ -161,6 +191,9 @@ pub struct Node {
     pub sends: Vec<SendSnapshot>,
     pub fetch: Option<Fetch>,
     pub machine: Machine,
+    /// What its clock shows, and the time of its state machine's alarm.
+    pub time_ms: u64,
+    pub wake_at_ms: Option<u64>,
     /// The state of an on-disk state machine that survives a crash.
     pub machine_durable: Machine,
     pub store: BTreeMap<Uuid, StoredSnapshot>,
@@ -252,6 +285,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
         catalog_feature_level: 0,
         stored_snapshot: None,
         machine_kind: MachineKind::InMemory,
+        evaluates_from: None,
         is_built_in: false,
         initial_state: None,
         first_sequence: 1,
@@ -356,6 +390,8 @@ impl World {
             sends: Vec::new(),
             fetch: None,
             machine: Machine::default(),
+            time_ms: 0,
+            wake_at_ms: None,
             machine_durable: Machine::default(),
             store: BTreeMap::new(),
             done,
@@ -394,6 +430,7 @@ impl World {
             replica.step(ReplicaEvent::AnnounceCommit);
         }
         let mut effects = Effects::new();
+        replica.set_time(node.time_ms, node.wake_at_ms);
         match &mut self.shortage {
             Some(chance) => drain_with_little_memory(replica, chance, &mut effects),
             None => replica.drain(&mut effects),
@@ -452,21 +489,29 @@ impl World {
         let node = self.node_mut(node_id);
         let Some(work) = node.work.pop_front() else { return false };
         let event = match work {
-            MachineWork::Apply { entries } => {
+            MachineWork::Evaluate { batch } => {
+                ReplicaEvent::Evaluated { result: node.machine.evaluate(&batch) }
+            }
+            MachineWork::Apply(ApplyWork { entries, woken_at_ms, keyed }) => {
+                node.wake_at_ms.take_if(|at| Some(*at) <= woken_at_ms);
                 for entry in &entries {
                     assert!(entry.index > node.machine.applied_index, "applied twice");
                     node.machine.applied_index = entry.index;
                     node.machine.entries.push((entry.index, entry.data.clone()));
                     node.machine.versions.push(entry.machine_version);
+                    node.machine.times_ms.push(entry.time_ms);
                 }
-                ReplicaEvent::Applied {
-                    results: entries.into_iter().map(|entry| Ok(entry.data)).collect(),
+                let results = Vec::from_iter(entries.into_iter().map(|entry| Ok(entry.data)));
+                if let Some(keyed) = keyed {
+                    keyed.set(&results);
                 }
+                ReplicaEvent::Applied { results }
             }
             MachineWork::TakeSnapshot { snapshot, index, term, membership, keys } => {
                 let received = SnapshotMeta { snapshot, index, term, membership };
                 let machine = Machine { applied_index: index, ..node.machine.clone() };
-                node.store.insert(snapshot, StoredSnapshot { received, machine, keys });
+                node.store
+                    .insert(snapshot, StoredSnapshot { received, machine, keys: keys.encode() });
                 ReplicaEvent::SnapshotTaken {
                     result: Ok(SnapshotTaken { snapshot, index, bytes: 1 }),
                 }
@@ -483,7 +528,10 @@ impl World {
             MachineWork::Stream { send, index, term, membership, keys } => {
                 let received = SnapshotMeta { snapshot: send.snapshot, index, term, membership };
                 let machine = Machine { applied_index: index, ..node.machine.clone() };
-                node.store.insert(send.snapshot, StoredSnapshot { received, machine, keys });
+                node.store.insert(
+                    send.snapshot,
+                    StoredSnapshot { received, machine, keys: keys.encode() },
+                );
                 node.sends.push(send);
                 return true;
             }

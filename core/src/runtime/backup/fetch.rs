@@ -206,11 +206,12 @@ impl<'a> Archives<'a> {
             is_on_disk.then(|| membership.last_user_index.unwrap_or(state.point.index));
         if point.has_entries() {
             let stored = StoredKeys::decode(&keys, state.point.index, &state.point.membership)?;
-            let mut replay = Replay::new(stored, state.point.index);
+            let mut replay = Replay::new(stored, state.point.index, membership.feature_level);
             let last =
                 self.copy_entries(fetch, point, &mut replay, builder.as_mut(), copied_count)?;
             last_user_index = last_user_index.map(|index| last.unwrap_or(index));
             keys = replay.keys().into();
+            membership.feature_level = replay.feature_level();
         }
         if let Some(mut builder) = builder {
             if !keys.is_empty() && !is_on(Bug::RestoreABackupWithoutItsKeys) {

@@ -141,13 +141,14 @@ impl Backups {
         });
     }
 
-    /// Asks an on-disk state machine to write its state, described by `point`, to the archive.
+    /// Asks an on-disk state machine to write its state, described by `state`, to the archive.
     fn write_state(
         self: Arc<Self>,
         queue: &Arc<MachineQueue>,
         call: Box<BackupCall>,
-        StatePoint { point, keys }: StatePoint,
+        state: StatePoint,
     ) {
+        let (point, keys) = state.encode();
         let block_sizes = self.store.block_sizes();
         let queue_of_reply = queue.clone();
         let call = queue.until_stopped(call);

@@ -15,7 +15,7 @@ use super::waiting_queries::{WaiterKey, WaitingQueries};
 use super::{DoneCallback, GroupKey};
 use crate::diagnostics::counters::GroupMetrics;
 use crate::diagnostics::overview::GroupOverview;
-use crate::machine::{MachineKind, ThreadPool};
+use crate::machine::{Alarm, CallIdentity, MachineKind, ThreadPool};
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{FORMATION_INDEX, HealthCondition, StatusIndexes, WantedRoom};
@@ -55,6 +55,8 @@ pub(crate) struct GroupHandle {
     /// See [`Machine::private`](crate::Machine::private).
     pub(crate) is_private: bool,
     pub(crate) machine_kind: MachineKind,
+    pub(crate) alarm: Alarm,
+    pub(crate) call_identity: Option<CallIdentity>,
     backup_keys: Mutex<Arc<[BackupKey]>>,
     /// If set, calls are refused with the failure in `published`.
     out_of_service: AtomicBool,
@@ -215,6 +217,8 @@ impl GroupHandle {
             charter: None,
             is_private: false,
             machine_kind: MachineKind::InMemory,
+            alarm: Alarm::new(),
+            call_identity: None,
             out_of_service: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),

@@ -13,7 +13,8 @@ use super::group_handle::GroupHandle;
 use super::saving_state::SavingState;
 use super::{DoneCallback, GroupKey, closed};
 use crate::machine::{
-    Machine, MachineKind, MachineResult, Opened, QueryHandler, RequestHandler, ThreadPool,
+    Alarm, Evaluation, Machine, MachineKind, MachineResult, Opened, QueryHandler, RequestHandler,
+    ThreadPool,
 };
 use crate::os::lock::Mutex;
 use crate::replica::{
@@ -128,6 +129,10 @@ pub(crate) enum LoopCommand {
     RoomFreed {
         key: GroupKey,
     },
+    /// The state machine's alarm was set to an earlier time.
+    AlarmSet {
+        key: GroupKey,
+    },
     /// A background thread needs a connection to another node.
     Dial(Arc<DialRequest>),
     /// A call to the program's connector has returned.
@@ -160,8 +165,10 @@ pub(crate) struct NewMachine {
     pub(crate) handler: Box<dyn RequestHandler>,
     pub(crate) query_handler: Option<QueryHandler>,
     pub(crate) kind: MachineKind,
-    /// Whether `apply` may run on the event loop.
+    /// Whether `apply` and `evaluate` may run on the event loop.
     pub(crate) quick: bool,
+    pub(crate) evaluates_from: Option<u64>,
+    pub(crate) alarm: Alarm,
     pub(crate) restores_asynchronously: bool,
     pub(crate) pool: ThreadPool,
 }
@@ -173,6 +180,8 @@ impl NewMachine {
             query_handler: handler.concurrent_queries(),
             kind: handler.kind(),
             quick: handler.quick(),
+            evaluates_from: handler.evaluates_from(),
+            alarm: handler.alarm().unwrap_or_default(),
             restores_asynchronously: handler.restores_asynchronously(),
             pool,
             handler,
@@ -184,6 +193,9 @@ impl NewMachine {
 pub(crate) enum MachineAnswer {
     Opened(MachineResult<Opened>),
     Applied(MachineResult<Vec<EntryResult>>),
+    Evaluated(MachineResult<Evaluation>),
+    /// It has evaluated a batch, but the disk has no room for the effect.
+    EffectNotAdmitted,
     /// An on-disk state machine is durable up to this index.
     Synced(Index),
     SyncFailed(Error),
@@ -235,10 +247,12 @@ impl MachineAnswer {
         match self {
             MachineAnswer::Opened(result) => result.is_err(),
             MachineAnswer::Applied(result) => result.is_err(),
+            MachineAnswer::Evaluated(result) => result.as_ref().is_err_and(|it| it.is_host_fault),
             MachineAnswer::Restored { result, .. } => result.is_err(),
             MachineAnswer::RestoredNewest(result) => result.is_err(),
             MachineAnswer::SyncFailed(_) => true,
             MachineAnswer::Synced(_)
+            | MachineAnswer::EffectNotAdmitted
             | MachineAnswer::SnapshotPauseEnded
             | MachineAnswer::SnapshotTaken(_)
             | MachineAnswer::StateHashed(_)

@@ -55,7 +55,8 @@ impl Openings {
         }
         let newest = node.snapshots().newest(group.group_id).ok().flatten();
         let catalog = hosted.handle().charter.as_ref().and_then(|it| node.group(it.catalog));
-        let machine_kind = if group.witness { MachineKind::InMemory } else { hosted.queue().kind };
+        let is_witness = group.witness;
+        let machine_kind = if is_witness { MachineKind::InMemory } else { hosted.queue().kind };
         ReplicaOptions {
             group,
             log_bytes_max,
@@ -67,6 +68,7 @@ impl Openings {
             feature_level: FEATURE_LEVEL,
             catalog_feature_level: catalog.map_or(0, |it| it.status().feature_level as u32),
             machine_kind,
+            evaluates_from: if is_witness { None } else { hosted.queue().evaluates_from },
             is_built_in: hosted.handle().is_private,
             stored_snapshot: newest.filter(|newest| !newest.has_only_keys()).map(|newest| {
                 let SnapshotPoint { snapshot, index, term, membership, .. } = newest.point.clone();

@@ -8,6 +8,7 @@ use super::budget::LogBudget;
 use super::disk::LogDisk;
 use super::groups::Groups;
 use crate::log::{Log, LogAdmission};
+use crate::machine::Evaluation;
 use crate::replica::{Payload, ReplicaEvent};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::Call;
@@ -83,6 +84,26 @@ impl SpaceAdmission {
             ReplicaEvent::Propose { proposals: refused, timeout_ticks: 0, expected_term: None };
         groups.refuse(key, event, error);
         proposals
+    }
+
+    /// Returns whether the disk has room for what a group has evaluated. The replica itself refuses
+    /// what exceeds its limit.
+    pub fn admits_effect(
+        &mut self,
+        log: &Log,
+        groups: &Groups,
+        key: GroupKey,
+        evaluation: &Evaluation,
+    ) -> bool {
+        let bytes = evaluation.bytes();
+        let is_too_large =
+            groups.get(key).is_some_and(|it| bytes > it.handle().options.proposal_bytes_max);
+        let is_admitted =
+            is_too_large || self.admission_of_proposals(log, bytes) == LogAdmission::Admitted;
+        if !is_admitted {
+            self.note_refusal(bytes, LogAdmission::Full);
+        }
+        is_admitted
     }
 
     /// Returns whether the log admits the entries of a message.

@@ -22,12 +22,14 @@ use super::threads::MachineThreads;
 use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::counters::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
+use crate::machine::evaluation::{check_entries, check_results};
 use crate::machine::{
-    Apply, Caller, MachineError, MachineKind, MachineResult, QueryHandler, Reply, Request,
-    RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard, ThreadPool, call_program,
+    Alarm, Apply, Batch, Caller, EntryResult, MachineError, MachineKind, MachineResult,
+    QueryHandler, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
+    ThreadPool, call_program,
 };
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::replica::ReplicaEvent;
+use crate::replica::{ApplyWork, ReplicaEvent};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{Inbox, LoopCommand, MachineAnswer, NewMachine};
@@ -47,7 +49,8 @@ const CONCURRENT_QUERIES_MAX: usize = 8;
 /// A request to a state machine.
 pub(in crate::runtime) enum QueuedWork {
     Open,
-    Apply(Vec<AppliedEntry>),
+    Apply(ApplyWork),
+    Evaluate(Batch),
     Query(Box<PendingQuery>),
     Task(Task),
     /// A task that must not overlap a concurrent query either.
@@ -153,8 +156,12 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) key: GroupKey,
     pub(in crate::runtime) group_id: GroupId,
     pub(in crate::runtime) kind: MachineKind,
-    /// Whether `apply` may run on the event loop.
+    /// Whether `apply` and `evaluate` may run on the event loop.
     pub(in crate::runtime) quick: bool,
+    pub(in crate::runtime) evaluates_from: Option<u64>,
+    pub(in crate::runtime) alarm: Alarm,
+    /// The program is in `evaluate`.
+    is_evaluating: AtomicBool,
     pub(in crate::runtime) restores_asynchronously: bool,
     pub(in crate::runtime) pool: ThreadPool,
     group: Weak<GroupHandle>,
@@ -192,7 +199,8 @@ struct QueueState {
     /// That thread is the event loop, which takes the answer directly instead of through the inbox.
     inline: bool,
     inline_answer: Option<MachineAnswer>,
-    /// That thread is in `apply`, and afterwards sees to it that the event loop takes the answer.
+    /// That thread is in `apply` or `evaluate`, and afterwards sees to it that the event loop takes
+    /// the answer.
     is_applying: bool,
     /// Answers in the inbox. The event loop must take them before a later answer that came inline.
     answers_in_inbox: usize,
@@ -236,14 +244,23 @@ impl MachineQueue {
     ) -> MachineQueue {
         let group_id = group.options.group_id;
         let concurrent = ConcurrentQueries { handler: machine.query_handler, ..Default::default() };
+        let key = group.key;
+        let of_alarm = Arc::downgrade(&inbox);
+        group.alarm.on_earlier(move || {
+            // This fails only after close, when no alarm matters.
+            let _ = of_alarm.upgrade().map(|inbox| inbox.command(LoopCommand::AlarmSet { key }));
+        });
         MachineQueue {
-            key: group.key,
+            key,
             group_id,
             group: Arc::downgrade(group),
             state_id: StateId { group_id, owner },
             has_open_request: AtomicBool::new(false),
             kind: machine.kind,
             quick: machine.quick,
+            evaluates_from: machine.evaluates_from,
+            alarm: group.alarm.clone(),
+            is_evaluating: AtomicBool::new(false),
             restores_asynchronously: machine.restores_asynchronously,
             pool: machine.pool,
             cancellation: Cancellation::default(),
@@ -287,12 +304,12 @@ impl MachineQueue {
         drop(queries);
     }
 
-    /// Applies entries on the calling thread, the event loop's, if the state machine is quick and
-    /// idle. Returns the answer if it was synchronous. Otherwise the answer comes through the
+    /// Applies or evaluates on the calling thread, the event loop's, if the state machine is quick
+    /// and idle. Returns the answer if it was synchronous. Otherwise the answer comes through the
     /// inbox, and [`MachineQueue::start`] must follow.
-    pub(in crate::runtime) fn apply_or_queue(
+    pub(in crate::runtime) fn perform_or_queue(
         self: &Arc<MachineQueue>,
-        entries: Vec<AppliedEntry>,
+        work: QueuedWork,
     ) -> Option<MachineAnswer> {
         let mut state = self.state.lock();
         let idle = !state.has_thread
@@ -303,14 +320,14 @@ impl MachineQueue {
             return None;
         }
         if !self.quick || !idle {
-            state.waiting.push_back(QueuedWork::Apply(entries));
+            state.waiting.push_back(work);
             return None;
         }
         state.has_thread = true;
         state.busy = true;
         state.inline = true;
         drop(state);
-        self.apply(entries);
+        self.perform(work);
         let mut state = self.state.lock();
         state.inline = false;
         state.has_thread = false;
@@ -383,7 +400,7 @@ impl MachineQueue {
                 return has_answered.then(|| self.inbox.clone());
             };
             state.busy = true;
-            state.is_applying = matches!(work, QueuedWork::Apply(_));
+            state.is_applying = matches!(work, QueuedWork::Apply(_) | QueuedWork::Evaluate(_));
             drop(state);
             if has_answered {
                 self.inbox.wake();
@@ -474,7 +491,8 @@ impl MachineQueue {
     fn perform(self: &Arc<MachineQueue>, work: QueuedWork) {
         match work {
             QueuedWork::Open => self.open(),
-            QueuedWork::Apply(entries) => self.apply(entries),
+            QueuedWork::Apply(work) => self.apply(work),
+            QueuedWork::Evaluate(batch) => self.evaluate(batch),
             QueuedWork::Query(query) => self.query(*query),
             QueuedWork::Task(task) | QueuedWork::Restore(task) => task(self),
             QueuedWork::Release(saver) => {
@@ -501,15 +519,55 @@ impl MachineQueue {
         }
     }
 
-    fn apply(self: &Arc<MachineQueue>, entries: Vec<AppliedEntry>) {
+    fn apply(self: &Arc<MachineQueue>, ApplyWork { entries, woken_at_ms, keyed }: ApplyWork) {
+        if let Some(time_ms) = woken_at_ms {
+            self.alarm.clear_up_to(time_ms);
+        }
+        if entries.is_empty() {
+            return self.answered(Some(MachineAnswer::Applied(Ok(Vec::new()))));
+        }
         let begun = self.system.now();
         let queue = self.clone();
-        let reply = self.reply(move |results| {
-            let length = queue.system.now().saturating_duration_since(begun);
-            queue.metrics.observe_apply(length);
-            MachineAnswer::Applied(results)
+        self.call_apply(entries, move |results| {
+            queue.metrics.observe_apply(queue.system.now().saturating_duration_since(begun));
+            if let (Some(keyed), Ok(results)) = (keyed, &results) {
+                keyed.set(results);
+            }
+            queue.answered(Some(MachineAnswer::Applied(results)));
+        });
+    }
+
+    /// Calls `apply`, unless the program would misread the entries.
+    pub(in crate::runtime) fn call_apply(
+        self: &Arc<MachineQueue>,
+        entries: Vec<AppliedEntry>,
+        deliver: impl FnOnce(MachineResult<Vec<EntryResult>>) + Send + 'static,
+    ) {
+        if let Err(error) = check_entries(&entries, self.evaluates_from) {
+            return deliver(Err(error));
+        }
+        let mut effects = Vec::new();
+        if self.evaluates_from.is_some() {
+            effects.extend((0..entries.len()).filter(|position| entries[*position].is_effect));
+        }
+        let reply = Reply::new(move |results: MachineResult<_>| {
+            deliver(results.and_then(|results| check_results(results, &effects)));
         });
         self.call(Request::Apply(Apply { entries, reply }));
+    }
+
+    fn evaluate(self: &Arc<MachineQueue>, batch: Batch) {
+        self.is_evaluating.store(true, Ordering::Relaxed);
+        let queue = self.clone();
+        let reply = self.reply(move |evaluation| {
+            queue.is_evaluating.store(false, Ordering::Relaxed);
+            MachineAnswer::Evaluated(evaluation)
+        });
+        self.call(Request::Evaluate(batch, reply));
+    }
+
+    pub(in crate::runtime) fn is_evaluating(&self) -> bool {
+        self.is_evaluating.load(Ordering::Relaxed)
     }
 
     fn query(self: &Arc<MachineQueue>, query: PendingQuery) {

@@ -277,9 +277,11 @@ impl NodeHandle {
             group.on_node(self.system.clone(), self.groups.budget.clone(), machine.pool, charter);
         group.metrics = Arc::new(GroupMetrics::new(self.groups.counters.clone()));
         group.is_private = machine.is_private;
+        group.call_identity = machine.call_identity;
         // This runs the program's code. If that panics, the group id must remain free.
         let machine = NewMachine::new(machine);
         group.machine_kind = machine.kind;
+        group.alarm = machine.alarm.clone();
         let group = Arc::new(group);
         if machine.kind == MachineKind::InMemory && machine.query_handler.is_some() {
             let message = "only a concurrent or on-disk state machine can have concurrent queries";

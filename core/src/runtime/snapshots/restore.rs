@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use super::MachineSnapshots;
 use crate::machine::lent::Lent;
-use crate::machine::{
-    Apply, MachineKind, MachineResult, Reply, Request, SnapshotInfo, SnapshotReader,
-};
+use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotInfo, SnapshotReader};
 use crate::replica::StoredKeys;
 use crate::runtime::calls::inbox::MachineAnswer;
 use crate::runtime::machine::queue::{MachineQueue, QueuedWork, describe};
@@ -202,13 +200,8 @@ impl MachineSnapshots {
             let queue = queue_of_reply;
             let reader = reader.take_back().ok();
             let failure = reader.as_ref().and_then(|reader| reader.failure().cloned());
-            let end = RestoreEnd {
-                snapshots,
-                snapshot,
-                restore,
-                watch,
-                answer: Box::new(move |result| answer(result.map(|()| keys))),
-            };
+            let end =
+                RestoreEnd { snapshots, snapshot, restore, watch, keys, answer: Box::new(answer) };
             // Whatever the program reports, it has not seen the whole state. But after an
             // asynchronous failure, a second attempt could overlap with what is left of this one.
             if let (Some(error), false) = (failure, queue.has_failed()) {
@@ -224,6 +217,7 @@ impl MachineSnapshots {
                 (restored, _) => end.finish(&queue, "restore_snapshot", restored),
             }
         });
+        queue.alarm.wake_at(None);
         queue.call(Request::RestoreSnapshot(for_program, reply));
     }
 
@@ -275,7 +269,8 @@ struct RestoreEnd {
     snapshot: Uuid,
     restore: RestoreSource,
     watch: JobGuard,
-    answer: Box<dyn FnOnce(Result<()>) -> MachineAnswer + Send>,
+    keys: Option<Box<StoredKeys>>,
+    answer: Box<dyn FnOnce(Result<Option<Box<StoredKeys>>>) -> MachineAnswer + Send>,
 }
 
 impl RestoreEnd {
@@ -290,7 +285,7 @@ impl RestoreEnd {
         queue.resume_with(QueuedWork::restore(move |queue| request(self, queue)));
     }
 
-    fn replay(self, queue: &Arc<MachineQueue>, mut reader: ReplayReader) {
+    fn replay(mut self, queue: &Arc<MachineQueue>, mut reader: ReplayReader) {
         let entries = match reader.next_batch() {
             Ok(entries) => entries,
             Err(error) => return self.not_read(queue, error),
@@ -305,11 +300,18 @@ impl RestoreEnd {
             return queue.call(Request::Sync(reply));
         };
         let what = format!("apply, for the entries {} to {} of a backup,", first.index, last.index);
-        let reply = Reply::new(move |applied| match applied {
-            Ok(_) => self.resume(&of_reply, move |end, queue| end.replay(queue, reader)),
+        let places = Vec::from_iter(entries.iter().map(|entry| (entry.index, entry.term)));
+        queue.call_apply(entries, move |applied| match applied {
+            Ok(results) => {
+                if let Some(keys) = &mut self.keys {
+                    for ((index, term), result) in places.into_iter().zip(&results) {
+                        keys.keep_result(index, term, result);
+                    }
+                }
+                self.resume(&of_reply, move |end, queue| end.replay(queue, reader));
+            }
             Err(error) => self.finish(&of_reply, &what, Err(error)),
         });
-        queue.call(Request::Apply(Apply { entries, reply }));
     }
 
     fn not_read(self, queue: &Arc<MachineQueue>, error: Error) {
@@ -323,7 +325,7 @@ impl RestoreEnd {
         let result = result.map_err(|error| {
             Error::unknown(Code::RestoreFailed, describe(callback, queue.group_id, &error))
         });
-        queue.answered(Some((self.answer)(result)));
+        queue.answered(Some((self.answer)(result.map(|()| self.keys))));
     }
 }
 

@@ -126,7 +126,8 @@ fn begin(
     queue: &Arc<MachineQueue>,
 ) -> Result<StoreWriter> {
     let queue = queue.clone();
-    let writer = store.begin(state.point)?.with_keys(state.keys);
+    let (point, keys) = state.encode();
+    let writer = store.begin(point)?.with_keys(keys);
     Ok(writer.reporting(move || {
         if let Some(job) = queue.save.get() {
             job.progress();

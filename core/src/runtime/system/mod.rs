@@ -28,6 +28,11 @@ pub trait System: Send + Sync {
         Duration::ZERO
     }
 
+    /// The same in milliseconds.
+    fn unix_ms(&self) -> u64 {
+        self.unix_time().as_millis() as u64
+    }
+
     /// A monotonic time that also advances while the host is suspended; zero if unknown.
     fn uptime(&self) -> Duration {
         Duration::ZERO

@@ -94,7 +94,8 @@ fn save_state(
         supervisor.run(Lane::Save, label, move |job| {
             let result = prepared.and_then(|prepared| {
                 let of_blocks = job.clone();
-                let writer = store.begin(state.point)?.with_keys(state.keys);
+                let (point, keys) = state.encode();
+                let writer = store.begin(point)?.with_keys(keys);
                 let writer = writer.reporting(move || of_blocks.progress());
                 let writer = WhileInService { writer, group: group.clone() };
                 let (writer, saved) = save(job, writer, &queue, prepared)?;

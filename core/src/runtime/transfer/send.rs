@@ -75,7 +75,7 @@ impl SendJob {
     /// Has an on-disk state machine prepare a view of its state, which `state` describes, and sends
     /// that without a local copy. Runs in the state machine's queue.
     pub fn prepare_live(self, queue: &Arc<MachineQueue>, state: StatePoint) {
-        let StatePoint { point, keys } = state;
+        let (point, keys) = state.encode();
         let sizes = self.transfers.store.block_sizes();
         let progress = self.progress.clone();
         progress.enter(TransferStage::Preparing);

@@ -282,6 +282,7 @@ impl RequestHandler for RegisterMachine {
             Request::Apply(request) => self.apply(request),
             Request::Sync(reply) => self.sync(reply),
             Request::Query(data, reply) => self.query(&data, reply),
+            Request::Evaluate(_, reply) => reply.send(Err(MachineError::no_evaluate())),
             Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
             Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
             Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),

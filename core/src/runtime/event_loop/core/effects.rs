@@ -64,13 +64,10 @@ impl EventLoop {
         let Some(hosted) = self.groups.get_mut(key) else { return };
         let snapshots = self.node.machine_snapshots();
         match work {
-            MachineWork::Apply { entries } => match hosted.queue().apply_or_queue(entries) {
-                Some(answer) => self.machine_answered(key, answer),
-                None => {
-                    let is_awaited = hosted.replica().is_some_and(Replica::has_calls);
-                    self.wakeups.add(hosted.queue(), is_awaited);
-                }
-            },
+            MachineWork::Apply(work) => self.perform_or_queue(key, QueuedWork::Apply(work)),
+            MachineWork::Evaluate { batch } => {
+                self.perform_or_queue(key, QueuedWork::Evaluate(batch));
+            }
             MachineWork::TakeSnapshot { snapshot, index, term, membership, keys } => {
                 let snapshots = snapshots.clone();
                 let meta = SnapshotMeta { snapshot, index, term, membership };
@@ -93,7 +90,24 @@ impl EventLoop {
         }
     }
 
-    pub(super) fn machine_answered(&mut self, key: GroupKey, answer: MachineAnswer) {
+    fn perform_or_queue(&mut self, key: GroupKey, work: QueuedWork) {
+        let Some(hosted) = self.groups.get(key) else { return };
+        match hosted.queue().perform_or_queue(work) {
+            Some(answer) => self.machine_answered(key, answer),
+            None => {
+                let is_awaited = hosted.replica().is_some_and(Replica::has_calls);
+                self.wakeups.add(hosted.queue(), is_awaited);
+            }
+        }
+    }
+
+    pub(super) fn machine_answered(&mut self, key: GroupKey, mut answer: MachineAnswer) {
+        // An effect may be much larger than its requests, for which the log has admitted room.
+        if let MachineAnswer::Evaluated(Ok(evaluation)) = &answer
+            && !self.space.admits_effect(self.disk.log(), &self.groups, key, evaluation)
+        {
+            answer = MachineAnswer::EffectNotAdmitted;
+        }
         let may_have_found_damage = matches!(
             answer,
             MachineAnswer::SnapshotTaken(Err(_))

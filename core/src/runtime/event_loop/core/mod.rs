@@ -437,6 +437,7 @@ impl EventLoop {
             LoopCommand::ReadPostponed { key, low, high, bytes_max } => {
                 self.read_entries(key, (low, high, bytes_max));
             }
+            LoopCommand::AlarmSet { key } => self.groups.on_alarm_set(key),
             LoopCommand::RoomFreed { key } => self.groups.on_room_freed(key),
             LoopCommand::StartGroup { group, machine } => self.start_group(group, machine),
             LoopCommand::ReplicaOpened { key, group_id, replica } => {

@@ -199,9 +199,10 @@ impl HostedGroup {
         }
     }
 
-    /// Takes the effects of the replica. Returns whether there is one.
-    pub(super) fn drain(&mut self, effects: &mut Effects<Call>) -> bool {
+    /// Takes the effects of the replica, at a Unix time. Returns whether there is one.
+    pub(super) fn drain(&mut self, effects: &mut Effects<Call>, time_ms: u64) -> bool {
         let GroupStage::Running(replica) = &mut self.stage else { return false };
+        replica.set_time(time_ms, self.queue.alarm.time_ms());
         self.memory.prepare(replica);
         replica.drain(effects);
         if self.asleep.is_some() {
@@ -229,6 +230,9 @@ impl HostedGroup {
             && let Some(job) = self.queue.save.get()
         {
             replica.step(ReplicaEvent::SaveObserved { idle_ms: job.idle().as_millis() as u64 });
+        }
+        if self.queue.is_evaluating() {
+            replica.step(ReplicaEvent::EvaluationObserved);
         }
         replica.step(ReplicaEvent::Tick { jitter });
         self.status_summary = None;
@@ -305,6 +309,20 @@ impl HostedGroup {
             MachineAnswer::Applied(Err(error)) => {
                 let message = describe("apply", self.id(), &error);
                 ReplicaEvent::MachineFailed { error: Error::unknown(Code::ApplyFailed, message) }
+            }
+            MachineAnswer::Evaluated(Err(error)) if error.is_host_fault => {
+                let message = describe("evaluate", self.id(), &error);
+                ReplicaEvent::MachineFailed { error: Error::unknown(Code::ApplyFailed, message) }
+            }
+            MachineAnswer::Evaluated(result) => {
+                let failed = |error| {
+                    Error::rejected(Code::EvaluateFailed, describe("evaluate", self.id(), &error))
+                };
+                ReplicaEvent::Evaluated { result: result.map_err(failed) }
+            }
+            MachineAnswer::EffectNotAdmitted => {
+                let error = Error::rejected(Code::NoSpace, "the log has no room for the effect");
+                ReplicaEvent::Evaluated { result: Err(error) }
             }
             MachineAnswer::SyncFailed(error) => ReplicaEvent::MachineFailed { error },
             MachineAnswer::Synced(index) => ReplicaEvent::MachineSynced { index },

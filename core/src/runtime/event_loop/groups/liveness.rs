@@ -218,7 +218,12 @@ mod tests {
     }
 
     fn sleep(partner: NodeId, bucket: u64) -> SleepTerms {
-        SleepTerms { partners: [partner].into(), fingerprint: bucket << 32 | 7, alarm_ticks: None }
+        SleepTerms {
+            partners: [partner].into(),
+            fingerprint: bucket << 32 | 7,
+            alarm_ticks: None,
+            wake_at_ms: None,
+        }
     }
 
     /// Nodes 1 and 2.

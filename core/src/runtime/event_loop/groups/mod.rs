@@ -141,7 +141,7 @@ impl Groups {
             let key = self.dirty.pop()?;
             let Some(hosted) = self.hosted.get_mut(&key) else { continue };
             hosted.dirty = false;
-            if hosted.drain(effects) {
+            if hosted.drain(effects, self.node.system().unix_ms()) {
                 return Some(key);
             }
         }
@@ -362,6 +362,7 @@ impl Groups {
             let peers = self.hosted.get(&key).map_or(&[][..], |hosted| &hosted.peers[..]);
             peers.is_empty() || peers.iter().any(|(peer, _)| is_down(peer.node_id))
         });
+        let time_ms = self.node.system().unix_ms();
         let mut effects = Effects::new();
         let mut with_effects = Vec::new();
         let mut stalled = Vec::new();
@@ -379,7 +380,7 @@ impl Groups {
             stalled.extend(hosted.check_restore().err().map(|it| (key, it)));
             hosted.tick(self.random.next());
             if !hosted.dirty
-                && hosted.drain(&mut effects)
+                && hosted.drain(&mut effects, time_ms)
                 && (!effects.is_empty() || !hosted.is_published(ticks, election_ticks))
             {
                 with_effects.push((key, std::mem::take(&mut effects)));

@@ -15,7 +15,7 @@ use super::Groups;
 use super::hosted::GroupStage;
 use super::liveness::LivenessTable;
 use crate::options::NodeOptions;
-use crate::replica::{Liveness, ReplicaEvent, SleepTerms};
+use crate::replica::{Liveness, Replica, ReplicaEvent, SleepTerms};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::{DoneCallback, GroupKey};
 use crate::types::ids::NodeId;
@@ -32,6 +32,8 @@ pub(super) struct Sleepers {
     nodes: LivenessTable,
     /// The sleeping groups that have a timer, with its tick.
     alarms: BTreeSet<(u64, GroupKey)>,
+    /// The sleeping leaders whose state machine has set its alarm, with that Unix time in ms.
+    machine_alarms: BTreeSet<(u64, GroupKey)>,
     /// The nodes whose lost connection some groups have slept through, each with the tick at which
     /// those wake.
     losses: BTreeMap<NodeId, u64>,
@@ -70,6 +72,7 @@ impl Sleepers {
             count: 0,
             nodes: LivenessTable::new(options.election_ticks, options.heartbeat_ticks),
             alarms: BTreeSet::new(),
+            machine_alarms: BTreeSet::new(),
             losses: BTreeMap::new(),
             queue: VecDeque::new(),
             wakes_per_tick: WAKES_PER_TICK,
@@ -132,6 +135,7 @@ impl Groups {
         self.sleepers.count += 1;
         self.sleepers.nodes.add_sleeper(&asleep.terms);
         self.sleepers.alarms.extend(asleep.alarm().map(|at| (at, key)));
+        self.sleepers.machine_alarms.extend(asleep.terms.wake_at_ms.map(|at| (at, key)));
         hosted.asleep = Some(asleep);
         // Its status stays as it is published now.
         hosted.published = None;
@@ -142,13 +146,17 @@ impl Groups {
     pub(super) fn wake(&mut self, key: GroupKey) {
         let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let Some(asleep) = hosted.asleep.take() else { return };
-        let Sleepers { awake, count, nodes, alarms, woken_at, .. } = &mut self.sleepers;
+        let Sleepers { awake, count, nodes, alarms, machine_alarms, woken_at, .. } =
+            &mut self.sleepers;
         *count -= 1;
         *woken_at = Some(self.ticks.count());
         awake.insert(key);
         hosted.status_summary = None;
         if let Some(at) = asleep.alarm() {
             alarms.remove(&(at, key));
+        }
+        if let Some(at) = asleep.terms.wake_at_ms {
+            machine_alarms.remove(&(at, key));
         }
         if let GroupStage::Running(replica) = &mut hosted.stage {
             let now = self.ticks.count();
@@ -167,6 +175,16 @@ impl Groups {
         }
         if asleep.is_outdated() {
             self.report_dial_failures(key);
+        }
+    }
+
+    /// A state machine wants to be woken earlier than its replica knows. Only a leader acts on that.
+    pub fn on_alarm_set(&mut self, key: GroupKey) {
+        if self.replica(key).is_some_and(Replica::leads) {
+            self.wake(key);
+            if let Some(hosted) = self.hosted.get_mut(&key) {
+                hosted.mark_dirty(&mut self.dirty);
+            }
         }
     }
 
@@ -308,6 +326,11 @@ impl Groups {
             self.wake_groups_with(node_id);
         }
         while let Some((_, key)) = self.sleepers.alarms.first().filter(|(at, _)| *at <= now) {
+            self.wake(*key);
+        }
+        let time_ms = self.node.system().unix_ms();
+        while let Some((_, key)) = self.sleepers.machine_alarms.first().filter(|it| it.0 <= time_ms)
+        {
             self.wake(*key);
         }
         self.wake_queued();

@@ -163,8 +163,8 @@ public enum ErrorCode {
     /** {@code query} failed, or the state machine has none. The group continues. */
     QUERY_FAILED(507),
     /**
-     * {@code apply} has refused the entry, on every member. The message is the program's. The
-     * group continues.
+     * {@code apply} has refused the entry, on every member, or {@code evaluate} the request.
+     * The message is the program's. The group continues.
      */
     ENTRY_REFUSED(508),
     /**
@@ -172,6 +172,11 @@ public enum ErrorCode {
      * has its result. The entry was not applied again. Read the state to learn what it did.
      */
     ALREADY_APPLIED(509),
+    /**
+     * {@code evaluate} failed for the request or did not return in time, or two leaders have
+     * died with it. The same request would probably do so again. The group continues.
+     */
+    EVALUATE_FAILED(510),
     /** The address to listen on is in use. */
     ADDRESS_IN_USE(601),
     /** An address has the wrong form, or its host name cannot be resolved. */
@@ -203,7 +208,7 @@ public enum ErrorCode {
     QUOTA_EXCEEDED(803),
     /** The lease has expired or was revoked, or its holder could not renew it in time. */
     LEASE_LOST(804),
-    /** The idempotency key was already used for a different transaction. */
+    /** The idempotency key was already used for a different proposal or transaction. */
     IDEMPOTENCY_CONFLICT(805),
     /**
      * The library panicked, which is a defect. The call failed, or the group is out of service.
@@ -257,7 +262,7 @@ public enum ErrorCode {
                             ? new OutcomeUnknownException(details)
                             : new ClosedException(details);
             case APPLY_FAILED, OPEN_FAILED, MACHINE_AHEAD, SAVE_FAILED, RESTORE_FAILED, SYNC_FAILED,
-                    QUERY_FAILED ->
+                    QUERY_FAILED, EVALUATE_FAILED ->
                     new StateMachineException(details);
             case IO, CORRUPTED, DIRECTORY_IN_USE, WRONG_IDENTITY, NEWER_FORMAT, PERMISSION_DENIED,
                     STORAGE_FAILED, ADDRESS_IN_USE, BACKUPS_EXIST, HANDSHAKE_REFUSED ->

@@ -41,7 +41,8 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * The maximum size of a proposal.
+     * The maximum size of a proposal, and of an effect of {@code evaluate} together with its
+     * results.
      *
      * @param proposalBytesMax By default 8 MiB; from 1 byte to 32 MiB.
      * @return this
@@ -516,6 +517,18 @@ public final class GroupOptions extends Options {
      */
     public GroupOptions joinKey(String joinKey) {
         set("joinKey", joinKey);
+        return this;
+    }
+
+    /**
+     * Experimental: how long one call of {@code evaluate} may take. After that, its requests
+     * fail with {@link ErrorCode#EVALUATE_FAILED}, and the leader hands over.
+     *
+     * @param evaluateTimeout By default 5 s; from 1 ms to 1 day.
+     * @return this
+     */
+    public GroupOptions evaluateTimeout(Duration evaluateTimeout) {
+        set("evaluateTimeout", evaluateTimeout);
         return this;
     }
 }

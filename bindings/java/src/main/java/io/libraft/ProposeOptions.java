@@ -9,7 +9,8 @@ public final class ProposeOptions extends Options {
 
     /**
      * Makes the call safe to repeat, from any process: an entry whose key the group knows is
-     * not applied, and its caller gets the first result. It is not empty.
+     * not applied, and its caller gets the first result. The same key with other bytes fails
+     * with {@link ErrorCode#IDEMPOTENCY_CONFLICT}. It is not empty.
      *
      * @param idempotencyKey the value
      * @return this
@@ -21,7 +22,8 @@ public final class ProposeOptions extends Options {
 
     /**
      * Makes the call safe to repeat, from any process: an entry whose key the group knows is
-     * not applied, and its caller gets the first result. It is not empty.
+     * not applied, and its caller gets the first result. The same key with other bytes fails
+     * with {@link ErrorCode#IDEMPOTENCY_CONFLICT}. It is not empty.
      *
      * @param idempotencyKey the value
      * @return this
