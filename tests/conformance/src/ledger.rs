@@ -1,7 +1,11 @@
 //! The ledger: the state of every driver's state machine, as PROTOCOL.md describes it.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 
+use libraft::machine::{Alarm, AppliedEntry, Batch, Evaluation, Refusal};
+
+const WAKE_DELAY_MS: u64 = 50;
 const MAGIC: &[u8; 8] = b"LEDGER01";
 const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
 const PRIME: u64 = 0x0000_0100_0000_01b3;
@@ -49,6 +53,13 @@ impl Ledger {
         Ok(self.count)
     }
 
+    /// What an entry whose payload begins with `w` does, besides being counted.
+    pub fn wake_after(&mut self, entry: &AppliedEntry, alarm: &Alarm) {
+        self.items.insert(b"time".to_vec(), entry.time_ms.to_string().into_bytes());
+        self.items.insert(b"effect".to_vec(), u8::from(entry.is_effect).to_string().into_bytes());
+        alarm.wake_at(entry.time_ms + WAKE_DELAY_MS);
+    }
+
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         for number in [self.applied, self.count, self.hash] {
@@ -82,6 +93,27 @@ impl Ledger {
         }
         bytes.is_empty().then_some(ledger)
     }
+}
+
+/// Answers the requests up to the first one that has an effect, or returns the message of a
+/// request that asks for a failure.
+pub fn evaluate(batch: &Batch) -> Result<Evaluation, String> {
+    let mut results = Vec::new();
+    for request in &batch.requests {
+        match request.split_first() {
+            Some((b'x', rest)) => return Err(String::from_utf8_lossy(rest).into_owned()),
+            Some((b'!', rest)) => results.push(Err(Refusal::new(String::from_utf8_lossy(rest)))),
+            _ => {
+                let Batch { index, term, machine_version, time_ms, .. } = batch;
+                let random = RandomState::new().hash_one(index);
+                let token = format!("{index}:{term}:{machine_version}:{time_ms}:{random}");
+                let effect = [request, token.as_bytes()].concat();
+                results.push(Ok(token.into()));
+                return Ok(Evaluation::new(results, effect));
+            }
+        }
+    }
+    Ok(Evaluation::new(results, ""))
 }
 
 /// A length-prefixed key and the remaining bytes; `None` if the key is truncated.

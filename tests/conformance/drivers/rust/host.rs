@@ -91,6 +91,10 @@ impl Host {
             "node_status" => return status::of_node(&self.node(request)?),
             "group_status" => return status::of_group(&self.started(request)?.group),
             "members" => return status::of_members(&self.started(request)?.group),
+            "wake_at" => {
+                let time_ms = request.get("time_ms").map(number).transpose()?;
+                self.started(request)?.group.wake_at(time_ms)?;
+            }
             "events" => self.set_events(request)?,
             "machine" => self.set_machine(request)?,
             "destroyed" => words.push("count", DESTROYED.load(Ordering::SeqCst)),
@@ -143,6 +147,8 @@ impl Host {
         request.set("snapshot_transfer_timeout_ms", &mut options.snapshot_transfer_timeout_ms)?;
         request.set("snapshot_restore_timeout_ms", &mut options.snapshot_restore_timeout_ms)?;
         request.set("state_comparison_interval_ms", &mut options.state_comparison_interval_ms)?;
+        request.set("machine_version", &mut options.machine_version)?;
+        request.set("evaluate_timeout_ms", &mut options.evaluate_timeout_ms)?;
         let kind = match request.text("machine")? {
             "memory" => MachineKind::InMemory,
             "concurrent" => MachineKind::Concurrent,
@@ -153,6 +159,7 @@ impl Host {
             kind,
             asynchronous: request.get("style") == Some("async"),
             quick: request.get("quick") == Some("1"),
+            evaluates_from: request.get("evaluates_from").map(number).transpose()?,
             folder: PathBuf::from(request.hex_text("state")?.unwrap_or_default()),
         };
         let (machine, shared) = LedgerMachine::new(form);

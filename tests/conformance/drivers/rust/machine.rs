@@ -10,10 +10,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use libraft::Node;
 use libraft::machine::{
-    Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, QueryHandler,
-    Refusal, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter,
+    Alarm, Apply, Batch, Evaluation, MachineError, MachineKind, MachineResult, Opened,
+    PreparedSnapshot, QueryHandler, Refusal, Reply, Request, RequestHandler, Saved, SnapshotReader,
+    SnapshotSaver, SnapshotWriter,
 };
-use libraft_conformance::ledger::Ledger;
+use libraft_conformance::ledger::{self, Ledger};
 
 /// The number of state machines dropped since the driver started.
 pub static DESTROYED: AtomicU64 = AtomicU64::new(0);
@@ -25,6 +26,7 @@ pub struct Form {
     /// Answers from another thread, after the callback has returned.
     pub asynchronous: bool,
     pub quick: bool,
+    pub evaluates_from: Option<u64>,
     /// The folder of an on-disk state machine.
     pub folder: PathBuf,
 }
@@ -39,6 +41,7 @@ pub struct LedgerMachine {
 #[derive(Default)]
 pub struct Shared {
     ledger: Mutex<Ledger>,
+    alarm: Alarm,
     behaviour: Mutex<Behaviour>,
     released: Condvar,
     /// Signalled when an `apply` that blocks or pends has begun.
@@ -159,6 +162,9 @@ impl Shared {
             let mut ledger = lock(&self.ledger);
             let results = request.entries.iter().map(|entry| {
                 let count = ledger.apply(entry.index, &entry.data).map_err(MachineError::new)?;
+                if entry.data.starts_with(b"w") {
+                    ledger.wake_after(entry, &self.alarm);
+                }
                 if let Some(message) = entry.data.strip_prefix(b"!") {
                     return Ok(Err(Refusal::new(String::from_utf8_lossy(message))));
                 }
@@ -171,6 +177,12 @@ impl Shared {
             results.truncate(results.len() - usize::from(short));
             results
         }));
+    }
+
+    fn evaluate(&self, batch: &Batch) -> MachineResult<Evaluation> {
+        self.behave("evaluate")?;
+        self.behave("host").map_err(MachineError::host_fault)?;
+        ledger::evaluate(batch).map_err(MachineError::new)
     }
 
     fn query(&self, key: &[u8]) -> MachineResult<Bytes> {
@@ -217,6 +229,14 @@ impl RequestHandler for LedgerMachine {
         self.form.quick
     }
 
+    fn evaluates_from(&self) -> Option<u64> {
+        self.form.evaluates_from
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        Some(self.shared.alarm.clone())
+    }
+
     fn concurrent_queries(&self) -> Option<QueryHandler> {
         let shared = self.shared.clone();
         let is_concurrent = self.form.kind != MachineKind::InMemory;
@@ -227,6 +247,9 @@ impl RequestHandler for LedgerMachine {
         match request {
             Request::Open(reply) => self.open(reply),
             Request::Apply(request) => self.apply(request),
+            Request::Evaluate(batch, reply) => {
+                self.run(move |shared| reply.send(shared.evaluate(&batch)));
+            }
             Request::Sync(reply) => self.sync(reply),
             Request::Query(key, reply) => reply.send(self.shared.query(&key)),
             Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
