@@ -14,6 +14,7 @@
 //!   [`Table`], which also holds the handles of the C library.
 
 pub mod calls;
+pub mod objects;
 
 mod argument;
 mod generated;

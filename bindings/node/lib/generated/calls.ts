@@ -304,6 +304,18 @@ export abstract class GroupCalls extends Handle {
     return submit('Group.backup', [this, archive], options);
   }
 
+  /**
+   * Experimental: asks for an entry without data once the leader's clock has reached `timeMs`, in
+   * milliseconds since the Unix epoch. A state machine that evaluates gets an empty request
+   * instead. Without a time, it cancels. It never blocks, so a callback may call it.
+   *
+   * Call it on every member, from the state: only the leader acts on it. The last call wins. The
+   * time is cleared before a restore, and before `apply` gets what it has asked for.
+   */
+  wakeAt(timeMs?: number): void {
+    call('Group.wake_at', [this, timeMs]);
+  }
+
   /** The status of the group's replica on this node. Also works after the group was stopped. */
   status(): GroupStatus {
     return call('Group.status', [this]);

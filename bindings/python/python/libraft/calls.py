@@ -1254,6 +1254,17 @@ class Group(idioms.GroupIdioms):
         """
         return submit("Group.backup", timeout, self, archive)
 
+    def wake_at(self, time_ms: int | timedelta | None = None) -> None:
+        """Experimental: asks for an entry without data once the leader's clock has reached
+        `time_ms`, in milliseconds since the Unix epoch. A state machine that evaluates gets an
+        empty request instead. Without a time, it cancels. It never blocks, so a callback may
+        call it.
+
+        Call it on every member, from the state: only the leader acts on it. The last call wins.
+        The time is cleared before a restore, and before `apply` gets what it has asked for.
+        """
+        return call("Group.wake_at", self, time_ms)
+
     def status(self) -> records.GroupStatus:
         """The status of the group's replica on this node. Also works after the group was
         stopped.

@@ -94,6 +94,16 @@ impl Group {
         self.reporting(self.inner.backup(archive.inner), |backup| backup)
     }
 
+    /// Experimental: asks for an entry without data once the leader's clock has reached `time_ms`,
+    /// in milliseconds since the Unix epoch. A state machine that evaluates gets an empty request
+    /// instead. Without a time, it cancels. It never blocks, so a callback may call it.
+    ///
+    /// Call it on every member, from the state: only the leader acts on it. The last call wins. The
+    /// time is cleared before a restore, and before `apply` gets what it has asked for.
+    pub fn wake_at(&self, time_ms: Option<u64>) -> Result<()> {
+        self.inner.wake_at(time_ms)
+    }
+
     /// The status of the group's replica on this node. Also works after the group was stopped.
     pub fn status(&self) -> Result<GroupStatus> {
         self.inner.status()

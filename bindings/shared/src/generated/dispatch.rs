@@ -85,6 +85,12 @@ pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {
             let data = given.next("data")?;
             Ok(Value::from(this.watch(data)))
         }
+        "Group.wake_at" => {
+            let this: Group = given.next("this")?;
+            let time_ms = given.next("time_ms")?;
+            this.wake_at(time_ms)?;
+            Ok(Value::Nothing)
+        }
         "Group.status" => {
             let this: Group = given.next("this")?;
             Ok(Value::from(this.status()?))

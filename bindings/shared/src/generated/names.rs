@@ -172,6 +172,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["store_directory", "storeDirectory", "storeDirectory"],
     ["take_snapshot", "takeSnapshot", "takeSnapshot"],
     ["tick_ms", "tickMs", "tick"],
+    ["time_ms", "timeMs", "time"],
     ["timeout", "timeoutMs", "timeout"],
     ["to_node", "toNode", "toNode"],
     ["total_bytes", "totalBytes", "totalBytes"],
@@ -185,5 +186,6 @@ pub const NAMES: &[[&str; 3]] = &[
     ["wait_for_room", "waitForRoom", "waitForRoom"],
     ["wait_ready", "waitReady", "waitReady"],
     ["waiting_snapshots", "waitingSnapshots", "waitingSnapshots"],
+    ["wake_at", "wakeAt", "wakeAt"],
     ["written_bytes", "writtenBytes", "writtenBytes"],
 ];
