@@ -398,12 +398,15 @@
 #define LIBRAFT_ERR_SYNC_FAILED 506
 // `query` failed, or the state machine has none. The group continues.
 #define LIBRAFT_ERR_QUERY_FAILED 507
-// `apply` has refused the entry, on every member. The message is the program's. The group
-// continues.
+// `apply` has refused the entry, on every member, or `evaluate` the request. The message is
+// the program's. The group continues.
 #define LIBRAFT_ERR_ENTRY_REFUSED 508
 // An entry with this idempotency key has reached `apply`, but this member no longer has its
 // result. The entry was not applied again. Read the state to learn what it did.
 #define LIBRAFT_ERR_ALREADY_APPLIED 509
+// `evaluate` failed for the request or did not return in time, or two leaders have died with
+// it. The same request would probably do so again. The group continues.
+#define LIBRAFT_ERR_EVALUATE_FAILED 510
 // The address to listen on is in use.
 #define LIBRAFT_ERR_ADDRESS_IN_USE 601
 // An address has the wrong form, or its host name cannot be resolved.
@@ -429,7 +432,7 @@
 #define LIBRAFT_ERR_QUOTA_EXCEEDED 803
 // The lease has expired or was revoked, or its holder could not renew it in time.
 #define LIBRAFT_ERR_LEASE_LOST 804
-// The idempotency key was already used for a different transaction.
+// The idempotency key was already used for a different proposal or transaction.
 #define LIBRAFT_ERR_IDEMPOTENCY_CONFLICT 805
 // The library panicked, which is a defect. The call failed, or the group is out of service.
 // Please report it.
@@ -899,7 +902,8 @@ typedef struct libraft_call_options {
   // Other functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
   //
   // Makes the call safe to repeat, from any process: an entry whose key the group knows is not
-  // applied, and its caller gets the first result. The key is copied. NULL means none.
+  // applied, and its caller gets the first result. The same key with other bytes fails with
+  // LIBRAFT_ERR_IDEMPOTENCY_CONFLICT. The key is copied. NULL means none.
   const void *idempotency_key;
   size_t idempotency_key_len;
   // The entry is appended in this term, or the call fails with LIBRAFT_ERR_TERM_MISMATCH. 0
@@ -1099,7 +1103,8 @@ typedef struct libraft_initial_member {
 
 // The options of a group that are set by name: see TUNING.
 //
-// - `proposal_bytes_max`: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
+// - `proposal_bytes_max`: The maximum size of a proposal, and of an effect of `evaluate` together
+//   with its results. By default 8 MiB; from 1 byte to 32 MiB.
 // - `pending_bytes_max`: How many bytes of this node's proposals may be pending. Above that, calls
 //   fail with LIBRAFT_ERR_BUSY. Below it, they wait in a queue while the group is overloaded. By
 //   default 256 MiB; from 1 byte to 1 TiB.
@@ -1174,6 +1179,9 @@ typedef struct libraft_initial_member {
 //   By default 0.
 // - `join_voters`: With `join`, the node becomes a voter if the group has fewer than this many.
 //   Otherwise it stays a learner. By default 3; from 0 to 64.
+// - `evaluate_timeout_ms`: Experimental: how long one call of `evaluate` may take. After that, its
+//   requests fail with LIBRAFT_ERR_EVALUATE_FAILED, and the leader hands over. By default 5 s;
+//   from 1 ms to 1 day.
 typedef const char *libraft_group_tuning;
 
 // The options of a group on one node. Set `group_id`, and `initial_members` to form a new group.
@@ -1234,12 +1242,20 @@ typedef struct libraft_entry {
   uint64_t index;
   // The term in which the entry was proposed.
   uint64_t term;
-  // The bytes that were proposed. Valid until the request is answered.
+  // The bytes that were proposed, or an effect. Valid until the request is answered. Only the
+  // entry that libraft_request_wake_at has asked for is empty.
   const void *data;
   size_t data_len;
   // The active version of the state machine, the same on all members: see `machine_version` in
   // libraft_group_options.
   uint64_t machine_version;
+  // The leader's clock when it made the entry, in milliseconds since the Unix epoch: the same on
+  // all members, and at each replay. It goes back if that clock does, or if the next leader's is
+  // behind. It is 0 below feature level 3.
+  uint64_t time_ms;
+  // 1 if `data` is an effect, and not a command: only for a state machine with an `evaluator`.
+  int32_t is_effect;
+  int32_t reserved0;
 } libraft_entry;
 
 // Applies entries, in order, and sets a result for each with libraft_results_set. It must be
@@ -1356,6 +1372,8 @@ typedef struct libraft_state_machine {
   // and `destroy`. A query must see every entry whose `apply` was answered, and none in part.
   int32_t concurrent_queries;
   int32_t reserved1;
+  // NULL, or turns on `evaluate`, which is experimental: see libraft_experimental.h.
+  const struct libraft_evaluator *evaluator;
 } libraft_state_machine;
 
 // The status of a node.
@@ -1554,7 +1572,7 @@ typedef struct libraft_request_info {
   const struct libraft_entry *const *entries;
   size_t entries_count;
   // For LIBRAFT_REQUEST_APPLY, takes the results of the entries; for LIBRAFT_REQUEST_QUERY, the
-  // answer; otherwise NULL.
+  // answer; for LIBRAFT_REQUEST_EVALUATE, the results of the batch; otherwise NULL.
   struct libraft_results *results;
   // For LIBRAFT_REQUEST_SAVE_SNAPSHOT, the snapshot that the program prepared; NULL for an
   // in-memory state machine.

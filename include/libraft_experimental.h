@@ -23,6 +23,18 @@
 // unknown outcome, the decision may be recorded, and the nodes then carry it out.
 //
 //
+// EFFECTS
+//
+// With a libraft_evaluator, a state machine runs each proposal on the leader alone, and need not be
+// deterministic there. Its `evaluate` turns a batch of proposals into results and one EFFECT, and
+// `apply` gets only effects. An effect is applied only to the very state from which it was computed,
+// and no result or refusal reaches a caller before that effect has committed. A proposal may be
+// evaluated again after a failover, but at most one run takes effect. This needs feature level 3.
+//
+//   libraft_request_set_evaluation   gives the effect, and says how many proposals are answered
+//   libraft_request_wake_at          wakes any state machine at a time, such as the next expiry
+//
+//
 // EXTENSIONS
 //
 //   libraft_checkpoint_store_open      keeps the older part of the log in the program's database
@@ -48,6 +60,17 @@
 #define LIBRAFT_EXPERIMENTAL_H
 
 #include "libraft.h"
+
+// Evaluate a batch: see libraft_evaluate_callback. A queue gives its `results`, and
+// libraft_request_get_batch the rest.
+#define LIBRAFT_REQUEST_EVALUATE 8
+
+// The answer of `evaluate` if this host is to blame, and not a request: a full disk, or no memory.
+// The group stops on this node as if `apply` had failed, and the next leader evaluates the batch.
+#define LIBRAFT_HOST_FAULT (-1213158228)
+
+// The time that cancels libraft_request_wake_at and libraft_group_wake_at.
+#define LIBRAFT_WAKE_NEVER UINT64_MAX
 
 // Opens an existing file, to read it from its start.
 #define LIBRAFT_FILE_READ 0
@@ -248,6 +271,30 @@ typedef struct libraft_checkpoint_callbacks {
 typedef int32_t (*libraft_connect_callback)(void *user_data, libraft_request *request,
                                             uint64_t node_id, const char *address, int *descriptor);
 
+// What a caller has proposed to a state machine that evaluates.
+typedef struct libraft_batch_request {
+  size_t struct_size;
+  const void *data;
+  // 0 for the request that libraft_request_wake_at has asked for, which has no caller.
+  size_t data_len;
+} libraft_batch_request;
+
+// The requests that wait on the leader. Valid until `evaluate` is answered.
+typedef struct libraft_batch {
+  size_t struct_size;
+  // The index that the entry with the effect gets, if it is appended.
+  uint64_t index;
+  // The leader's term.
+  uint64_t term;
+  // The active version of the state machine.
+  uint64_t machine_version;
+  // The leader's clock, in milliseconds since the Unix epoch. The entry gets the same time.
+  uint64_t time_ms;
+  // In order; at least one.
+  const struct libraft_batch_request *const *requests;
+  size_t requests_count;
+} libraft_batch;
+
 // A group in the directory of a stopped node.
 typedef struct libraft_stopped_group {
   size_t struct_size;
@@ -384,6 +431,32 @@ typedef struct libraft_file_system_adaptor {
   libraft_path_callback delete_folder;
 } libraft_file_system_adaptor;
 
+// Turns the requests of a batch into results and one effect, on the leader alone. Give each its
+// result with libraft_results_set or libraft_results_refuse, and then call
+// libraft_request_set_evaluation. It answers like any callback of a libraft_state_machine.
+//
+// It must change nothing, and may use clocks, chance and any library. A request must see the
+// changes of those before it in the batch: if that is hard, answer only the first.
+//
+// After a failure, or if the effect and the results exceed `proposal_bytes_max`, the library tries
+// fewer requests. It rejects a single one, with LIBRAFT_ERR_EVALUATE_FAILED or
+// LIBRAFT_ERR_TOO_LARGE. See also LIBRAFT_HOST_FAULT and `evaluate_timeout_ms`.
+typedef int32_t (*libraft_evaluate_callback)(void *user_data, libraft_request *request,
+                                             const struct libraft_batch *batch,
+                                             libraft_results *results);
+
+// Turns on `evaluate`, as the `evaluator` of a libraft_state_machine of any kind. It is copied.
+typedef struct libraft_evaluator {
+  size_t struct_size;
+  // Gets the state machine's `user_data`, and is quick if `apply` is. Required, but NULL if the
+  // state machine has a queue.
+  libraft_evaluate_callback evaluate;
+  // The `machine_version` of the group from which proposals are requests: 0 for a new program.
+  // One whose group has had commands sets a higher version than theirs, and its `apply` tells
+  // the two kinds of entry apart by `is_effect`.
+  uint64_t evaluates_from;
+} libraft_evaluator;
+
 #ifdef __cplusplus
 extern "C" {
 #endif // __cplusplus
@@ -500,6 +573,10 @@ int32_t libraft_connector_open(libraft_connect_callback callback, void *user_dat
 // Frees the handle of an extension. A node or a group that has it keeps using it.
 void libraft_extension_free(libraft_extension *extension);
 
+// Like libraft_request_wake_at, outside the callbacks. Both set the same time.
+LIBRAFT_NODISCARD
+int32_t libraft_group_wake_at(libraft_group *group, uint64_t time_ms, libraft_error **error);
+
 // Sets the key that the callback `first` has found, and its value. If this function fails, or is
 // called twice, `first` fails too.
 LIBRAFT_NODISCARD
@@ -521,6 +598,35 @@ int32_t libraft_node_accept(libraft_node *node, int descriptor, const void *alre
 LIBRAFT_NODISCARD
 int32_t libraft_replica_set(struct libraft_replica *replica, const libraft_group_options *options,
                             const libraft_state_machine *machine, libraft_error **error);
+
+// Gets the batch of a LIBRAFT_REQUEST_EVALUATE. It belongs to the request. Fails with
+// LIBRAFT_ERR_UNSUPPORTED for any other kind.
+LIBRAFT_NODISCARD
+int32_t libraft_request_get_batch(const libraft_request *request,
+                                  const struct libraft_batch **batch, libraft_error **error);
+
+// Says that `evaluate` has answered the first `results_count` requests of its batch, at least one,
+// and what they change. The other requests come again, and their results are dropped. `evaluate`
+// fails unless it calls this before it answers. Calling it again replaces both.
+//
+// The effect is copied. `apply` gets it on every member, and must not refuse it. An empty effect
+// changes nothing, and does not reach `apply`. Fails with LIBRAFT_ERR_UNSUPPORTED for any kind
+// but LIBRAFT_REQUEST_EVALUATE.
+LIBRAFT_NODISCARD
+int32_t libraft_request_set_evaluation(libraft_request *request, size_t results_count,
+                                       const void *effect, size_t effect_len,
+                                       libraft_error **error);
+
+// Asks for an entry without data once the leader's clock has reached `time_ms`, in milliseconds
+// since the Unix epoch. A state machine that evaluates gets an empty request instead. Either may
+// be a tick late, and needs feature level 3. `request` is any unanswered one of the state machine,
+// so this also works before libraft_group_start has returned. It never blocks.
+//
+// Call it on every member, from the state: only the leader acts on it. The last call wins, and
+// LIBRAFT_WAKE_NEVER cancels. The time is cleared just before `restore_snapshot`, and before
+// `apply` gets the entry or the effect that it has asked for.
+LIBRAFT_NODISCARD
+int32_t libraft_request_wake_at(libraft_request *request, uint64_t time_ms, libraft_error **error);
 
 // Applies a plan to a stopped node and lifts its `mark`, as `raftctl recover apply` does. The
 // change is durable when this returns. It is safe to repeat. If it is interrupted, the node does

@@ -160,7 +160,7 @@ static inline void memory_apply_entries(memory *m, const libraft_entry *const *e
     size_t length = entries[i]->data_len < sizeof(result) - 1 ? entries[i]->data_len : 62;
     CHECK(entries[i]->index > m->last_index);
     CHECK(entries[i]->term > 0);
-    CHECK(entries[i]->struct_size == sizeof(libraft_entry));
+    CHECK(entries[i]->struct_size >= sizeof(libraft_entry));
     m->last_index = entries[i]->index;
     m->entries++;
     if (m->length + entries[i]->data_len <= sizeof(m->bytes)) {

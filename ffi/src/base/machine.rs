@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 use libraft::Result;
 use libraft::internals::ids::GroupId;
 use libraft::machine::{
-    MachineError, MachineKind, QueryHandler, Reply, Request, RequestHandler, Saved, SnapshotSaver,
-    SnapshotWriter, StateGuard,
+    Alarm, MachineError, MachineKind, QueryHandler, Reply, Request, RequestHandler, Saved,
+    SnapshotSaver, SnapshotWriter, StateGuard,
 };
 
 use crate::base::error::LIBRAFT_PENDING;
@@ -22,6 +22,7 @@ use crate::base::results::libraft_results;
 use crate::base::snapshot::{libraft_snapshot_reader, libraft_snapshot_writer};
 use crate::boundary::{self};
 use crate::callback::{self, OwnedUserData, UserPointer};
+use crate::experimental::{LIBRAFT_REQUEST_EVALUATE, libraft_evaluator};
 use crate::handle;
 
 /// The state is in memory, and must be empty at each start of the group: the library rebuilds it
@@ -187,6 +188,8 @@ pub struct libraft_state_machine {
     /// and `destroy`. A query must see every entry whose `apply` was answered, and none in part.
     pub concurrent_queries: i32,
     pub reserved1: i32,
+    /// NULL, or turns on `evaluate`, which is experimental: see libraft_experimental.h.
+    pub evaluator: *const libraft_evaluator,
 }
 
 /// The program's state machine. Requests and prepared snapshots keep it alive, so `destroy` runs
@@ -196,6 +199,8 @@ pub struct Machine {
     group_id: GroupId,
     kind: MachineKind,
     queue: Option<Arc<QueueObject>>,
+    evaluator: Option<libraft_evaluator>,
+    pub alarm: Alarm,
     /// Dropped with the state machine, which calls `destroy`.
     user_data: OwnedUserData,
     /// Dropped after `user_data`.
@@ -210,27 +215,33 @@ unsafe impl Sync for Machine {}
 /// Takes over the program's `user_data`: from here on, `destroy` runs when the result is dropped.
 ///
 /// # Safety
-/// `machine` is NULL or valid for reads of as many bytes as its first field says.
+/// `machine` is NULL or valid for reads of as many bytes as its first field says, and so is its
+/// `evaluator`.
 pub unsafe fn adopt(machine: *const libraft_state_machine) -> Result<AdoptedTable> {
     // The first fields are read even if a later version's fields are refused, because `destroy`
     // must run then too. SAFETY: the caller guarantees it.
     let (table, refused) = unsafe { boundary::read_sized_leniently(machine) }?;
     let user_data = OwnedUserData::new(table.user_data, table.destroy);
-    Ok(AdoptedTable { table, refused, user_data })
+    if let Some(refused) = refused {
+        return Ok(AdoptedTable { table, evaluator: Err(refused), user_data });
+    }
+    // SAFETY: the caller guarantees it.
+    let read = || unsafe { boundary::read_sized(table.evaluator) };
+    let evaluator = (!table.evaluator.is_null()).then(read).transpose();
+    Ok(AdoptedTable { table, evaluator, user_data })
 }
 
 pub struct AdoptedTable {
     table: libraft_state_machine,
-    refused: Option<libraft::Error>,
+    /// An error if the table or its evaluator could not be read.
+    evaluator: Result<Option<libraft_evaluator>>,
     user_data: OwnedUserData,
 }
 
 impl AdoptedTable {
     /// Checks the table, and turns it into a state machine.
     pub fn into_machine(self, group_id: GroupId) -> Result<ForeignMachine> {
-        if let Some(refused) = self.refused {
-            return Err(refused);
-        }
+        let evaluator = self.evaluator?;
         let table = self.table;
         let kind = match table.kind {
             LIBRAFT_MACHINE_IN_MEMORY => MachineKind::InMemory,
@@ -247,6 +258,11 @@ impl AdoptedTable {
         boundary::flag(table.concurrent_queries, "concurrent_queries")?;
         boundary::reserved(table.reserved0)?;
         boundary::reserved(table.reserved1)?;
+        if evaluator.is_some_and(|it| it.evaluate.is_some() != table.queue.is_null()) {
+            return Err(boundary::invalid(
+                "a state machine with an evaluator needs either `evaluate` or a queue",
+            ));
+        }
         let queue = if table.queue.is_null() {
             check_callbacks(&table, kind)?;
             None
@@ -260,6 +276,8 @@ impl AdoptedTable {
             group_id,
             kind,
             queue,
+            evaluator,
+            alarm: Alarm::new(),
             user_data,
             guard: OnceLock::new(),
         })))
@@ -336,7 +354,7 @@ impl Machine {
         }
         let info = request.info();
         // SAFETY: `info` points into `request`, which lives here until the end.
-        let code = callback::run(|| unsafe { self.call(&*info) });
+        let code = callback::run(|| unsafe { self.call(&*info, &request) });
         if code != LIBRAFT_PENDING {
             request.complete(code);
         }
@@ -347,7 +365,7 @@ impl Machine {
     ///
     /// # Safety
     /// Everything that `info` points to lives until the request is answered.
-    unsafe fn call(&self, info: &libraft_request_info) -> i32 {
+    unsafe fn call(&self, info: &libraft_request_info, object: &RequestObject) -> i32 {
         let user_data = info.user_data;
         let request = info.request;
         let table = &self.table;
@@ -372,6 +390,11 @@ impl Machine {
                 LIBRAFT_REQUEST_QUERY => table
                     .query
                     .map(|query| query(user_data, request, info.data, info.data_len, info.results)),
+                LIBRAFT_REQUEST_EVALUATE => {
+                    let evaluate = self.evaluator.and_then(|evaluator| evaluator.evaluate);
+                    let both = evaluate.zip(object.batch().ok());
+                    both.map(|(evaluate, batch)| evaluate(user_data, request, batch, info.results))
+                }
                 _ => None,
             }
         };
@@ -396,6 +419,14 @@ impl RequestHandler for ForeignMachine {
         let machine = self.0.clone();
         let query = move |data, reply| machine.serve(Request::Query(data, reply));
         (self.0.table.concurrent_queries == 1).then(|| QueryHandler::deferred(query))
+    }
+
+    fn evaluates_from(&self) -> Option<u64> {
+        self.0.evaluator.map(|evaluator| evaluator.evaluates_from)
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        Some(self.0.alarm.clone())
     }
 
     fn on_stop(&mut self, guard: StateGuard) {

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use libraft::internals::ids::{GroupId, Index};
 use libraft::internals::lock::Mutex;
 use libraft::machine::{
-    AnyReply, AppliedEntry, Argument, MachineError, Opened, Request, RequestKind,
+    Alarm, AnyReply, AppliedEntry, Argument, Evaluation, MachineError, Opened, Request, RequestKind,
 };
 use libraft::{Bytes, Cancellation, Code, Error, Result};
 
@@ -20,6 +20,7 @@ use crate::base::snapshot::{
 use crate::base::storage::storage_request;
 use crate::boundary;
 use crate::callback::UserPointer;
+use crate::experimental::{LIBRAFT_HOST_FAULT, LentBatch, libraft_batch};
 use crate::handle;
 
 /// A request to a state machine, a storage or another table of callbacks. Valid until it is
@@ -51,12 +52,20 @@ pub struct libraft_entry {
     pub index: u64,
     /// The term in which the entry was proposed.
     pub term: u64,
-    /// The bytes that were proposed. Valid until the request is answered.
+    /// The bytes that were proposed, or an effect. Valid until the request is answered. Only the
+    /// entry that libraft_request_wake_at has asked for is empty.
     pub data: *const c_void,
     pub data_len: usize,
     /// The active version of the state machine, the same on all members: see `machine_version` in
     /// libraft_group_options.
     pub machine_version: u64,
+    /// The leader's clock when it made the entry, in milliseconds since the Unix epoch: the same on
+    /// all members, and at each replay. It goes back if that clock does, or if the next leader's is
+    /// behind. It is 0 below feature level 3.
+    pub time_ms: u64,
+    /// 1 if `data` is an effect, and not a command: only for a state machine with an `evaluator`.
+    pub is_effect: i32,
+    pub reserved0: i32,
 }
 
 /// A request that a queue delivers. It contains what a callback would get as arguments. Answer it
@@ -78,7 +87,7 @@ pub struct libraft_request_info {
     pub entries: *const *const libraft_entry,
     pub entries_count: usize,
     /// For LIBRAFT_REQUEST_APPLY, takes the results of the entries; for LIBRAFT_REQUEST_QUERY, the
-    /// answer; otherwise NULL.
+    /// answer; for LIBRAFT_REQUEST_EVALUATE, the results of the batch; otherwise NULL.
     pub results: *mut libraft_results,
     /// For LIBRAFT_REQUEST_SAVE_SNAPSHOT, the snapshot that the program prepared; NULL for an
     /// in-memory state machine.
@@ -99,6 +108,7 @@ pub struct RequestObject {
     entries: Vec<AppliedEntry>,
     entries_raw: PointerArray<libraft_entry>,
     query: Bytes,
+    batch: Option<Box<LentBatch>>,
     results: Arc<ResultsObject>,
     info: OnceLock<libraft_request_info>,
     cancellation: Cancellation,
@@ -107,7 +117,7 @@ pub struct RequestObject {
 }
 
 // SAFETY: the raw pointers are handles, pointers that only the program uses, and pointers into
-// `entries` and `query`, which are immutable and do not move.
+// `entries`, `query` and `batch`, which are immutable and do not move.
 unsafe impl Send for RequestObject {}
 // SAFETY: as above; what changes is behind a lock.
 unsafe impl Sync for RequestObject {}
@@ -116,6 +126,8 @@ struct Answer {
     reply: AnyReply,
     opened: Option<Opened>,
     prepared: Option<Prepared>,
+    /// How many requests `evaluate` has answered, and their effect.
+    evaluated: Option<(usize, Bytes)>,
     message: Option<String>,
 }
 
@@ -130,9 +142,14 @@ impl RequestObject {
         snapshot: Option<UserPointer>,
     ) -> Option<Arc<Self>> {
         let (kind, mut argument, reply) = request.into_parts();
+        let mut batch = None;
         let (results_count, entries, query) = match &mut argument {
             Argument::Entries(entries) => (entries.len(), std::mem::take(entries), Bytes::new()),
             Argument::Data(query) => (1, Vec::new(), std::mem::take(query)),
+            Argument::Batch(given) => {
+                let lent = batch.insert(Box::new(LentBatch::new(given)));
+                (lent.raw.requests_count, Vec::new(), Bytes::new())
+            }
             _ => Default::default(),
         };
         let mut info = blank_info(group_id, machine.user_data(), kind);
@@ -144,9 +161,16 @@ impl RequestObject {
             results: Arc::new(ResultsObject::new(results_count)),
             entries,
             query,
+            batch,
             info: OnceLock::new(),
             cancellation: reply.cancellation().clone(),
-            answer: Mutex::new(Some(Answer { reply, opened: None, prepared: None, message: None })),
+            answer: Mutex::new(Some(Answer {
+                reply,
+                opened: None,
+                prepared: None,
+                evaluated: None,
+                message: None,
+            })),
         });
         if let Err(error) = request.register(&mut info, argument) {
             revoke(&info);
@@ -170,7 +194,9 @@ impl RequestObject {
     ) -> Result<()> {
         match argument {
             Argument::None => (),
-            Argument::Entries(_) => info.results = handle::insert(self.results.clone())?,
+            Argument::Entries(_) | Argument::Batch(_) => {
+                info.results = handle::insert(self.results.clone())?
+            }
             Argument::Data(_) => {
                 info.data = self.query.as_ptr().cast();
                 info.data_len = self.query.len();
@@ -195,7 +221,11 @@ impl RequestObject {
         } else {
             let message = self.failure(&answer, code);
             answer.prepared = None;
-            answer.reply.fail(MachineError::new(message));
+            let error = match code {
+                LIBRAFT_HOST_FAULT => MachineError::host_fault(message),
+                _ => MachineError::new(message),
+            };
+            answer.reply.fail(error);
         }
     }
 
@@ -212,10 +242,10 @@ impl RequestObject {
         Ok(())
     }
 
-    /// Refuses a request that has not reached the program.
+    /// Refuses a request that has not reached the program, so nothing in a batch is to blame.
     pub fn abandon(&self, why: &str) {
         if let Some(answer) = self.end() {
-            answer.reply.fail(MachineError::new(why).synchronous());
+            answer.reply.fail(MachineError::host_fault(why).synchronous());
         }
     }
 
@@ -246,6 +276,15 @@ impl RequestObject {
                 let answer = self.results.finish().pop().unwrap_or(Ok(Default::default()));
                 reply.send(answer.map_err(|refusal| MachineError::new(refusal.message())));
             }
+            AnyReply::Evaluated(reply) => {
+                // No default is safe: it would acknowledge requests that never ran, or repeat some.
+                let Some((count, effect)) = answer.evaluated else {
+                    let message = "evaluate must call libraft_request_set_evaluation";
+                    return reply.send(Err(MachineError::new(message)));
+                };
+                self.results.truncate(count);
+                reply.send(Ok(Evaluation::new(self.results.finish(), effect)));
+            }
             AnyReply::Done(reply) => reply.send(Ok(())),
         }
     }
@@ -253,6 +292,8 @@ impl RequestObject {
     fn failure(&self, answer: &Answer, code: i32) -> String {
         let callback = self.kind.name();
         let detail = answer.message.as_ref().map_or(String::new(), |text| format!(": {text}"));
+        let code: &dyn std::fmt::Display =
+            if code == LIBRAFT_HOST_FAULT { &"LIBRAFT_HOST_FAULT" } else { &code };
         format!("{callback} of the state machine answered {code}{detail}")
     }
 
@@ -298,6 +339,9 @@ fn describe_entry(entry: &AppliedEntry) -> libraft_entry {
         data: entry.data.as_ptr().cast(),
         data_len: entry.data.len(),
         machine_version: entry.machine_version,
+        time_ms: entry.time_ms,
+        is_effect: entry.is_effect.into(),
+        reserved0: 0,
     }
 }
 
@@ -398,6 +442,28 @@ impl RequestObject {
                 Ok(())
             }
             _ => Err(Error::rejected(Code::Unsupported, "this is not a request to open")),
+        })
+    }
+
+    pub fn alarm(&self) -> &Alarm {
+        &self.machine.alarm
+    }
+
+    pub fn batch(&self) -> Result<&libraft_batch> {
+        let other_kind = || Error::rejected(Code::Unsupported, "this is not a request to evaluate");
+        self.batch.as_ref().map(|batch| &batch.raw).ok_or_else(other_kind)
+    }
+
+    pub fn set_evaluation(&self, results_count: usize, effect: Bytes) -> Result<()> {
+        let count = self.batch()?.requests_count;
+        if !(1..=count).contains(&results_count) {
+            return Err(boundary::invalid(format!(
+                "`results_count` is {results_count}, but must be 1 to {count}, the size of the batch"
+            )));
+        }
+        self.amend(|answer| {
+            answer.evaluated = Some((results_count, effect));
+            Ok(())
         })
     }
 

@@ -74,6 +74,13 @@ impl ResultsObject {
         Ok(())
     }
 
+    /// Drops the results after the first `count`.
+    pub fn truncate(&self, count: usize) {
+        let mut state = self.state.lock();
+        state.ranges.truncate(count);
+        state.refusals.retain(|position, _| *position < count);
+    }
+
     pub fn finish(&self) -> Vec<EntryResult> {
         let mut state = self.state.lock();
         let ResultsState { bytes, ranges, refusals } = std::mem::take(&mut *state);

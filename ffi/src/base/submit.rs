@@ -42,7 +42,8 @@ pub struct libraft_call_options {
     /// Other functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
     ///
     /// Makes the call safe to repeat, from any process: an entry whose key the group knows is not
-    /// applied, and its caller gets the first result. The key is copied. NULL means none.
+    /// applied, and its caller gets the first result. The same key with other bytes fails with
+    /// LIBRAFT_ERR_IDEMPOTENCY_CONFLICT. The key is copied. NULL means none.
     pub idempotency_key: *const c_void,
     pub idempotency_key_len: usize,
     /// The entry is appended in this term, or the call fails with LIBRAFT_ERR_TERM_MISMATCH. 0

@@ -1,8 +1,9 @@
-//! `libraft_experimental.h`: the catalog, the checkpoint store, supplied connections, file-system
-//! adaptors, stores on disk and stopped nodes.
+//! `libraft_experimental.h`: the catalog, effects, the checkpoint store, supplied connections,
+//! file-system adaptors, stores on disk and stopped nodes.
 
 mod checkpoint_store;
 mod connector;
+mod evaluation;
 mod factory;
 mod file_system;
 mod generated;
@@ -10,7 +11,7 @@ mod stopped;
 
 use std::ffi::c_char;
 
-pub use self::{checkpoint_store::*, factory::*, generated::*};
+pub use self::{checkpoint_store::*, evaluation::*, factory::*, generated::*};
 use crate::base::Extension;
 use crate::base::{abandon, libraft_error, libraft_extension, libraft_group_options, libraft_node};
 use crate::boundary::{self, Out};
