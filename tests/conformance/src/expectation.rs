@@ -86,6 +86,8 @@ impl Expectation {
             let found = value_of(&answer.words, &field.name)
                 .ok_or_else(|| format!("no {} in {}", field.name, describe(answer)))??;
             let expected = match field.value.strip_prefix('$') {
+                // Several variables, between colons.
+                Some(_) if field.value.contains(':') => with_values(&field.value, variables),
                 Some(name) => match variables.get(name) {
                     Some(value) => value.clone(),
                     None => {
@@ -107,6 +109,12 @@ impl Expectation {
         variables.extend(bound);
         Ok(())
     }
+}
+
+fn with_values(text: &str, variables: &Variables) -> String {
+    let value = |part: &str| variables.get(part.strip_prefix('$')?).cloned();
+    let parts = text.split(':').map(|part| value(part).unwrap_or_else(|| part.to_string()));
+    parts.collect::<Vec<_>>().join(":")
 }
 
 fn field(word: &str) -> Result<Field, String> {
