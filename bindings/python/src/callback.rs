@@ -6,6 +6,7 @@ use libraft::machine::{MachineError, MachineResult, Reply};
 use libraft_shared::Failures;
 use pyo3::prelude::*;
 
+use crate::error::describe;
 use crate::interpreter::{Process, attach, has_ended};
 
 /// Sends an answer. That may wake other threads or use a storage, so it runs detached.
@@ -14,8 +15,8 @@ type Answer = Box<dyn FnOnce() + Send>;
 /// Converts the result of a callback to its answer.
 type Conversion = Box<dyn FnOnce(MachineResult<Bound<'_, PyAny>>) -> Answer + Send>;
 
-/// Converts the exception of a callback to the message of its failure.
-pub type Describe = fn(Python<'_>, &PyErr) -> String;
+/// Converts the exception of a callback to its failure.
+pub type Describe = fn(Python<'_>, &PyErr) -> MachineError;
 
 /// Runs `call`, which calls an adapter of `_callbacks.py`, and answers with its converted result.
 /// `group` is the one that stops if the request fails.
@@ -58,13 +59,28 @@ pub fn ask<T: Send + 'static>(
     }
 }
 
+/// The exception and its stack trace.
+pub fn with_trace(py: Python<'_>, error: &PyErr) -> MachineError {
+    MachineError::new(describe(py, error))
+}
+
+/// Like that of a query, the failure of a request reaches clients, and so has no stack trace.
+pub fn of_evaluate(py: Python<'_>, error: &PyErr) -> MachineError {
+    let is_host_fault = imported!(py, "libraft._callbacks", "on_evaluate_failed")
+        .and_then(|report| report.call1((error.clone_ref(py).into_value(py),))?.is_truthy());
+    if is_host_fault.unwrap_or(false) {
+        return MachineError::host_fault(describe(py, error));
+    }
+    MachineError::new(error)
+}
+
 fn is_deferred(returned: &Bound<'_, PyAny>) -> bool {
     let class = imported!(returned.py(), "libraft._callbacks", "Deferred");
     class.is_ok_and(|class| returned.is_exact_instance(class))
 }
 
 fn in_words<T>(py: Python<'_>, describe: Describe, result: PyResult<T>) -> MachineResult<T> {
-    result.map_err(|error| MachineError::new(describe(py, &error)))
+    result.map_err(|error| describe(py, &error))
 }
 
 /// Answers a request whose callback is awaited. Only the first answer counts.
@@ -94,8 +110,12 @@ impl NativeReply {
             if let (Some((failures, id)), false) = (&self.group, self.cancellation.is_cancelled()) {
                 failures.dismiss(*id);
             }
-            let error = MachineError::new("its task was cancelled, or its event loop was closed");
-            Err(if has_begun { error } else { error.synchronous() })
+            let message = "its task was cancelled, or its event loop was closed";
+            if has_begun {
+                return Err(MachineError::new(message));
+            }
+            // A leader without an event loop would otherwise reject every request.
+            Err(MachineError::host_fault(message).synchronous())
         });
     }
 }

@@ -90,6 +90,7 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<entry::Entry>()?;
     module.add_class::<future::Future>()?;
     module.add_class::<mailbox::Mailbox>()?;
+    module.add_class::<machine::NativeAlarm>()?;
     module.add_class::<callback::NativeReply>()?;
     module.add_class::<snapshot::NativeWriter>()?;
     module.add_class::<snapshot::NativeReader>()?;

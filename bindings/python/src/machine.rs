@@ -2,17 +2,18 @@
 
 use std::sync::{Arc, OnceLock};
 
+use libraft::machine::{Alarm, Batch};
 use libraft::machine::{AnyReply, Argument, MachineKind, Opened, Reply, Request, RequestHandler};
 use libraft::machine::{
     MachineError, QueryHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
 };
 use libraft::{Bytes, Cancellation, GroupId, Machine};
 use libraft_shared::Failures;
+use libraft_shared::objects::call_identity;
 use pyo3::prelude::*;
-use pyo3::types::PyBytes;
+use pyo3::types::{PyBytes, PyList};
 
-use crate::callback::{Describe, ask};
-use crate::error::describe;
+use crate::callback::{Describe, ask, of_evaluate, with_trace};
 use crate::interpreter::try_attach;
 use crate::snapshot::{NativeReader, NativeWriter};
 use crate::{entry, value};
@@ -34,13 +35,37 @@ pub fn adopt(adapter: &Bound<'_, PyAny>, group: (Failures, GroupId)) -> PyResult
     let has_concurrent_queries = holds("has_concurrent_queries")?;
     let program = Program { adapter: adapter.clone().unbind(), group, guard: OnceLock::new() };
     let program = Arc::new(program);
-    Ok(Machine::deferred(Handler {
+    let machine = Machine::deferred(Handler {
         program,
         kind,
         restores_asynchronously,
         has_query,
         has_concurrent_queries,
-    }))
+        evaluates_from: value::read(&adapter.getattr("evaluates_from")?, "evaluates_from")?,
+        alarm: adapter.getattr("alarm")?.cast::<NativeAlarm>()?.get().0.clone(),
+    });
+    Ok(if holds("is_object")? { machine.with_call_identity(call_identity) } else { machine })
+}
+
+/// The time at which a state machine wants to be woken.
+#[pyclass(frozen, module = "libraft._libraft")]
+pub struct NativeAlarm(Alarm);
+
+#[pymethods]
+impl NativeAlarm {
+    #[new]
+    fn new() -> NativeAlarm {
+        NativeAlarm(Alarm::new())
+    }
+
+    fn wake_at(&self, time_ms: &Bound<'_, PyAny>) -> PyResult<()> {
+        self.0.wake_at(value::read::<Option<u64>>(time_ms, "time_ms")?);
+        Ok(())
+    }
+
+    fn time_ms(&self) -> Option<u64> {
+        self.0.time_ms()
+    }
 }
 
 struct Handler {
@@ -49,6 +74,8 @@ struct Handler {
     restores_asynchronously: bool,
     has_query: bool,
     has_concurrent_queries: bool,
+    evaluates_from: Option<u64>,
+    alarm: Alarm,
 }
 
 impl RequestHandler for Handler {
@@ -58,6 +85,14 @@ impl RequestHandler for Handler {
 
     fn restores_asynchronously(&self) -> bool {
         self.restores_asynchronously
+    }
+
+    fn evaluates_from(&self) -> Option<u64> {
+        self.evaluates_from
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        Some(self.alarm.clone())
     }
 
     fn concurrent_queries(&self) -> Option<QueryHandler> {
@@ -95,7 +130,11 @@ impl Program {
     /// `view` is the prepared snapshot to save.
     fn ask(self: &Arc<Program>, request: Request, view: Option<&Py<PyAny>>) {
         let (kind, argument, reply) = request.into_parts();
-        let count = if let Argument::Entries(entries) = &argument { entries.len() } else { 0 };
+        let count = match &argument {
+            Argument::Entries(entries) => entries.len(),
+            Argument::Batch(batch) => batch.requests.len(),
+            _ => 0,
+        };
         let callback = Callback { program: self, kind, argument, view };
         match reply {
             AnyReply::Opened(reply) => callback.answer(reply, |_, index| {
@@ -104,6 +143,9 @@ impl Program {
             }),
             AnyReply::Applied(reply) => {
                 callback.answer(reply, move |_, results| entry::results(&results, count));
+            }
+            AnyReply::Evaluated(reply) => {
+                callback.answer(reply, move |_, answer| entry::evaluation(&answer, count));
             }
             AnyReply::Prepared(reply) => callback.answer(reply, |program, view| {
                 Ok(Box::new(Prepared { program: program.clone(), view: Some(view.unbind()) }) as _)
@@ -154,9 +196,10 @@ impl Callback<'_> {
     ) {
         let (group, describe): (_, Describe) = match self.kind {
             // A client must not see the stack trace, which quotes the program.
-            RequestKind::Query => (None, |_, error| error.to_string()),
-            RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot => (None, describe),
-            _ => (Some(&self.program.group), describe),
+            RequestKind::Query => (None, |_, error| MachineError::new(error)),
+            RequestKind::Evaluate => (Some(&self.program.group), of_evaluate),
+            RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot => (None, with_trace),
+            _ => (Some(&self.program.group), with_trace),
         };
         let program = self.program.clone();
         let cancellation = reply.cancellation().clone();
@@ -171,6 +214,11 @@ impl Callback<'_> {
             Argument::None => adapter.call_method0(name),
             Argument::Entries(entries) => {
                 adapter.call_method1(pyo3::intern!(py, "apply"), (entry::to_list(py, &entries)?,))
+            }
+            Argument::Batch(Batch { requests, index, term, machine_version, time_ms }) => {
+                let requests = PyList::new(py, requests.iter().map(|it| PyBytes::new(py, it)))?;
+                let fields = (requests, time_ms, index, term, machine_version);
+                adapter.call_method1(pyo3::intern!(py, "evaluate"), fields)
             }
             Argument::Data(data) => adapter.call_method1(name, (PyBytes::new(py, &data),)),
             Argument::Writer(writer) => {

@@ -7,8 +7,8 @@ use libraft_shared::Failures;
 use libraft_shared::calls::Node;
 use pyo3::prelude::*;
 
-use crate::callback::ask;
-use crate::error::{OrRaise, describe};
+use crate::callback::{ask, with_trace};
+use crate::error::OrRaise;
 use crate::handle::Handle;
 use crate::machine::adopt;
 use crate::value::{read, to_python};
@@ -64,10 +64,10 @@ impl DeferredFactory for Factory {
             let machine = adopt(&pair.get_item(0)?, (failures.clone(), group_id))?;
             Ok((GroupOptions { group_id, ..read(&pair.get_item(1)?, "options")? }, machine))
         };
-        ask(reply, None, describe, |py| self.call(py, "start", group), convert);
+        ask(reply, None, with_trace, |py| self.call(py, "start", group), convert);
     }
 
     fn request_delete(&self, group: CatalogGroup, reply: Reply<()>) {
-        ask(reply, None, describe, |py| self.call(py, "delete", group), |_| Ok(()));
+        ask(reply, None, with_trace, |py| self.call(py, "delete", group), |_| Ok(()));
     }
 }

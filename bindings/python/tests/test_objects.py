@@ -104,6 +104,27 @@ def test_calls_block_or_are_awaited_and_a_key_applies_once(shop: Shop) -> None:
     assert not hasattr(shop, "unmarked") and not hasattr(shop, "stock")
 
 
+def test_a_key_belongs_to_a_method_and_its_arguments_also_after_a_restart(tmp_path: Path) -> None:
+    def repeat(shop: Shop) -> None:
+        add_item = shop.add_item.options(idempotency_key="order-1")
+        assert add_item("pear", 2) == add_item(count=2, name="pear") == 2
+        spoil = shop.spoil.options(idempotency_key="order-2")
+        with pytest.raises(libraft.CommandError, match="pear"):
+            spoil("key")
+        with fails(Code.IDEMPOTENCY_CONFLICT):
+            add_item("pear", 3)
+        with fails(Code.IDEMPOTENCY_CONFLICT):
+            shop.add_item.options(idempotency_key="order-2")("key")
+        assert [shop.count("pear"), shop.count("spoiled")] == [2, 1]
+
+    member = replicate(Shop(), tmp_path)
+    with member as shop:
+        repeat(shop)
+        member.group.take_snapshot().result()
+    with replicate(Shop(), tmp_path), libraft.connect(Shop, directory=tmp_path) as shop:
+        repeat(shop)
+
+
 def test_an_annotation_may_name_what_only_a_type_checker_imports(tmp_path: Path) -> None:
     class Mirror:
         @libraft.command

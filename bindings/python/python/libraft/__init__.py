@@ -47,7 +47,15 @@ from libraft.exceptions import (
     UsageError,
     WaitTimeoutError,
 )
-from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, Refusal, StateMachine
+from libraft.machine import (
+    Batch,
+    ConcurrentStateMachine,
+    Evaluation,
+    HostFaultError,
+    OnDiskStateMachine,
+    Refusal,
+    StateMachine,
+)
 from libraft.objects import (
     CommandError,
     Context,
@@ -90,6 +98,7 @@ __all__ = [
     "AsyncStore",
     "Backup",
     "BackupList",
+    "Batch",
     "Catalog",
     "CatalogGroup",
     "Change",
@@ -104,6 +113,7 @@ __all__ = [
     "DirectoryStorage",
     "Entry",
     "Error",
+    "Evaluation",
     "Events",
     "Future",
     "Group",
@@ -112,6 +122,7 @@ __all__ = [
     "GroupFactory",
     "GroupStatus",
     "Health",
+    "HostFaultError",
     "InternalError",
     "Leader",
     "Member",

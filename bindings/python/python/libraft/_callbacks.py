@@ -5,7 +5,9 @@ callback is finished when it answers: the checks here only catch common mistakes
 """
 
 import asyncio
+import errno
 import inspect
+import logging
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
@@ -16,12 +18,21 @@ from libraft._threads import finalize_dropped
 from libraft._values import invalid, wrong_type
 from libraft._wakeup import running_loop
 from libraft.catalog import GroupFactory
-from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, StateMachine
+from libraft.machine import (
+    Batch,
+    ConcurrentStateMachine,
+    HostFaultError,
+    OnDiskStateMachine,
+    StateMachine,
+    _alarm_of,
+)
 from libraft.records import CatalogGroup
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 
 _Loop = asyncio.AbstractEventLoop
 _Stream = SnapshotReader | SnapshotWriter
+
+_HOST_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS)
 
 # The last state machine of each group, by the number of its node and its id.
 machines: weakref.WeakValueDictionary[tuple[int, int], object] = weakref.WeakValueDictionary()
@@ -99,6 +110,13 @@ class MachineAdapter(_Adapter):
         callbacks = ["apply", "query", "prepare_snapshot", "save_snapshot", "restore_snapshot"]
         if self.is_on_disk:
             callbacks += ["open", "sync"]
+        self.is_object = hasattr(type(machine), "_libraft_is_object")
+        self.alarm = _alarm_of(machine)
+        self.evaluates_from = machine.evaluates_from
+        if self.evaluates_from is not None:
+            if not hasattr(machine, "evaluate"):
+                raise invalid(f"{_name_of(machine)} sets `evaluates_from`, but has no `evaluate`")
+            callbacks.append("evaluate")
         super().__init__(machine, callbacks, node, loop)
         self.restores_asynchronously = self._is_async("restore_snapshot")
         for name in filter(self._is_async, ["destroy", "release_snapshot"]):
@@ -113,6 +131,9 @@ class MachineAdapter(_Adapter):
     def apply(self, entries: list[Entry]) -> object:
         results = self._target.apply(entries)
         return results if results is None or type(results) is list else self._answer(results)
+
+    def evaluate(self, *fields: Any) -> object:
+        return self._answer(self._target.evaluate(Batch(*fields)))
 
     def query(self, data: bytes) -> object:
         return self._answer(self._target.query(data))
@@ -234,6 +255,14 @@ class Deferred:
 
     # An event loop that is closed drops what it has not run.
     __del__ = _cancel
+
+
+def on_evaluate_failed(error: BaseException) -> bool:
+    """Logs the stack trace, and returns whether the host is to blame."""
+    logging.getLogger("libraft").warning("evaluate has failed", exc_info=error)
+    if isinstance(error, OSError) and error.errno in _HOST_ERRNOS:
+        return True
+    return isinstance(error, HostFaultError | MemoryError)
 
 
 def check_done(name: str, value: object) -> None:

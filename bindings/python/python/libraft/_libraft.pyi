@@ -90,7 +90,14 @@ class Entry:
     """A log entry that the state machine must apply. Indexes ascend, but may leave gaps."""
 
     def __new__(
-        cls, data: ReadableBuffer, *, index: int = 1, term: int = 1, machine_version: int = 0
+        cls,
+        data: ReadableBuffer,
+        *,
+        index: int = 1,
+        term: int = 1,
+        machine_version: int = 0,
+        time_ms: int = 0,
+        is_effect: bool = False,
     ) -> Entry: ...
     @property
     def index(self) -> int: ...
@@ -100,10 +107,14 @@ class Entry:
     def data(self) -> bytes: ...
     @property
     def machine_version(self) -> int: ...
+    @property
+    def time_ms(self) -> int: ...
+    @property
+    def is_effect(self) -> bool: ...
 
 @final
 class Completion:
-    """A proposal that was applied. `value` is what `apply` has returned for it."""
+    """A proposal that was applied. `value` is the result of `apply` or `evaluate`."""
 
     @property
     def index(self) -> int: ...
@@ -118,6 +129,11 @@ class Mailbox:
     def deliver(self) -> list[Callable[[], object]]: ...
     def post(self, function: Callable[[], object]) -> None: ...
     def close(self) -> None: ...
+
+@final
+class NativeAlarm:
+    def wake_at(self, time_ms: int | None) -> None: ...
+    def time_ms(self) -> int | None: ...
 
 @final
 class NativeReply:

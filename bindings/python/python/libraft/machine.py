@@ -3,8 +3,8 @@
 Derive a class from the kind you need, and pass an instance to `Node.start_group`. Callbacks run on
 the library's threads, one at a time. Callbacks that are coroutines run on the event loop that
 `start_group` was called on. An exception in a callback stops the group on this node, and every call
-then raises it. Only a failed `save_snapshot` or `query` does not stop the group. A cancelled task
-counts as a failure too, but `close` does not raise it.
+then raises it. Only a failed `save_snapshot`, `query` or `evaluate` does not stop the group. A
+cancelled task counts as a failure too, but `close` does not raise it.
 
 A callback must end only when all of its work has ended. If a coroutine of an on-disk state machine
 fails and stops its group, the group runs on this node again only after a restart of the process.
@@ -14,10 +14,12 @@ block the event loop.
 """
 
 import abc
+import weakref
 from collections.abc import Awaitable, Iterable
 from dataclasses import dataclass
+from typing import Any
 
-from libraft._libraft import Entry
+from libraft._libraft import Entry, NativeAlarm
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 
 
@@ -36,15 +38,71 @@ class Refusal:
 Results = Iterable[bytes | Refusal | None] | None
 
 
+@dataclass(frozen=True)
+class Batch:
+    """Experimental: the requests that wait on the leader, and the fields of their future entry."""
+
+    requests: list[bytes]
+    """At least one, in order. An empty one is that of `wake_at`, and has no caller."""
+    time_ms: int = 0
+    """The leader's clock, since the Unix epoch."""
+    index: int = 1
+    term: int = 1
+    machine_version: int = 0
+
+
+@dataclass(frozen=True)
+class Evaluation:
+    """Experimental: what `evaluate` returns."""
+
+    results: Iterable[bytes | Refusal | None]
+    """Those of the first requests, at least one. The other requests come again."""
+    effect: bytes = b""
+    """What these requests change. Unless it is empty, `apply` gets it on every member."""
+
+
+class HostFaultError(Exception):
+    """Experimental: raised by `evaluate`, it stops the group on this node, and the next leader
+    evaluates the requests. So do MemoryError and an OSError of ENOSPC, EDQUOT, EIO or EROFS."""
+
+
+# By the id of their state machine, whose attributes a program may save, copy or replace as a whole.
+_alarms: dict[int, NativeAlarm] = {}
+
+
+def _alarm_of(machine: object) -> NativeAlarm:
+    if id(machine) not in _alarms:
+        weakref.finalize(machine, _alarms.pop, id(machine), None).atexit = False
+        _alarms.setdefault(id(machine), NativeAlarm())
+    return _alarms[id(machine)]
+
+
 class _AnyStateMachine(abc.ABC):
     """The callbacks that all kinds have."""
+
+    evaluates_from: int | None = None
+    """Experimental: turns on your method `evaluate(self, batch: Batch) -> Evaluation`, from this
+    `machine_version` on. A new program sets 0. Read once, when the group starts.
+
+    `evaluate` runs on the leader alone, and may be a coroutine. It must change nothing, and may use
+    clocks and chance. A request must see the changes of those before it: if that is hard, answer
+    only the first. `apply` gets the effect, and must not refuse it. An exception is logged, and
+    fails one request with Code.EVALUATE_FAILED: but see HostFaultError.
+    """
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        # A mixin keeps its own `wake_at`, also if it is listed after this class.
+        owners = [base for base in cls.__mro__ if "wake_at" in vars(base)]
+        if owners[0] is _AnyStateMachine and len(owners) > 1:
+            cls.wake_at = vars(owners[1])["wake_at"]  # type: ignore[method-assign]
 
     @abc.abstractmethod
     def apply(self, entries: list[Entry]) -> Results | Awaitable[Results]:
         """Applies entries in order, and returns a list with bytes, None or a Refusal for each.
 
         It may return None instead of the list if there are no results. It must be deterministic, so
-        it must not use the clock or random numbers: the proposer puts such values into the entry.
+        it must not use the clock or random numbers: take `entry.time_ms`, or use `evaluate`.
 
         An exception stops the group on this node, and sooner or later on every node, because all
         apply the same entries. So catch the errors of a bad command here, and refuse it.
@@ -67,6 +125,10 @@ class _AnyStateMachine(abc.ABC):
         exception fails only this query: the client gets its type and message, but no stack trace.
         """
         raise NotImplementedError
+
+    def wake_at(self, time_ms: int | None) -> None:
+        """Experimental: like `Group.wake_at`, on any thread, also before the group has started."""
+        _alarm_of(self).wake_at(time_ms)
 
     def destroy(self) -> None:
         """Called once, when the library no longer uses this object, even if it never opened.

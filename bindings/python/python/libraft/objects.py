@@ -101,7 +101,10 @@ class Method[**P, R]:
         return cast(R, _value_of(await self._submit(args, kwargs)))
 
     def options(self, *, idempotency_key: _Key = None, timeout: _Wait = DEFAULT) -> Method[P, R]:
-        """The same method with a timeout, or a key with which any process may repeat a command."""
+        """The same method with a timeout, or a key with which any process may repeat a command.
+
+        The same key with another method or other arguments fails with Code.IDEMPOTENCY_CONFLICT.
+        """
         return dataclasses.replace(self, _key=idempotency_key, _timeout=timeout)
 
     def watch(self, /, *args: P.args, **kwargs: P.kwargs) -> Generator[R]:
@@ -225,6 +228,9 @@ class ObjectStateMachine(StateMachine):
     Raises ArgumentTypeError if the default snapshot cannot hold the object. A class replaces that
     snapshot with the methods `save_snapshot` and `restore_snapshot` of a StateMachine.
     """
+
+    # Idempotency keys compare only the method and the arguments of its calls.
+    _libraft_is_object = True
 
     def __init__(self, instance: object) -> None:
         if isinstance(instance, type):

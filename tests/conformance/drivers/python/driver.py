@@ -116,6 +116,7 @@ async def start_group(arguments: Arguments) -> str:
     kind = ledger.KINDS[arguments["machine"], arguments.get("style", "sync")]
     folder = Path(text(arguments["state"])) if "state" in arguments else None
     machine = kind(arguments.get("fail", "none"), folder)
+    machine.evaluates_from = numbers(arguments, "evaluates_from").get("evaluates_from")
     members = addresses(arguments["members"])
     options = numbers(
         arguments,
@@ -129,6 +130,8 @@ async def start_group(arguments: Arguments) -> str:
         "snapshot_transfer_timeout_ms",
         "snapshot_restore_timeout_ms",
         "state_comparison_interval_ms",
+        "machine_version",
+        "evaluate_timeout_ms",
     )
     node, group_id = node_of(arguments), number(arguments, "group")
     group = node.node.start_group(group_id, machine, initial_members=members, **options)
@@ -197,6 +200,11 @@ async def propose_batch(arguments: Arguments) -> str:
         else f"r={result.index}:{result.term}:{to_hex(result.value)}"
         for result in results
     )
+
+
+async def wake_at(arguments: Arguments) -> str:
+    group_of(arguments).group.wake_at(numbers(arguments, "time_ms").get("time_ms"))
+    return ""
 
 
 async def read_index(arguments: Arguments) -> str:
@@ -410,6 +418,7 @@ COMMANDS: dict[str, Callable[[Arguments], Awaitable[str]]] = {
     "propose_batch": propose_batch,
     "read_index": read_index,
     "read": read,
+    "wake_at": wake_at,
     "query": lambda arguments: queries.query(group_of(arguments).group, arguments),
     "watch": lambda arguments: queries.watch(group_of(arguments).group, arguments),
     "watch_next": queries.watch_next,

@@ -2,11 +2,13 @@
 
 import asyncio
 import os
+import random
 import struct
 import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import cast
 
 import libraft
 
@@ -16,6 +18,7 @@ HEAD_BYTES = 36
 FNV_BASIS = 0xCBF29CE484222325
 FNV_PRIME = 0x100000001B3
 U64 = 0xFFFFFFFFFFFFFFFF
+WAKE_DELAY_MS = 50
 
 destroyed = 0
 
@@ -41,6 +44,9 @@ class Ledger:
                 self.values[key] = data[2 + data[1] :]
             else:
                 self.values.pop(key, None)
+        if data[0:1] == b"w":
+            self.values[b"time"] = b"%d" % entry.time_ms
+            self.values[b"effect"] = b"%d" % entry.is_effect
         self.count += 1
         self.applied = entry.index
         if data[0:1] == b"!":
@@ -75,6 +81,19 @@ class Ledger:
         if at != len(data):
             raise ValueError("there is more than a ledger")
         return ledger
+
+
+def evaluation_of(batch: libraft.Batch) -> libraft.Evaluation:
+    results: list[bytes | libraft.Refusal] = []
+    for request in batch.requests:
+        if request[0:1] == b"x":
+            raise RuntimeError(request[1:].decode(errors="replace"))
+        if request[0:1] != b"!":
+            fields = (batch.index, batch.term, batch.machine_version, batch.time_ms)
+            token = b"%d:%d:%d:%d:%d" % (*fields, random.getrandbits(64))
+            return libraft.Evaluation([*results, token], request + token)
+        results.append(libraft.Refusal(request[1:].decode()))
+    return libraft.Evaluation(results)
 
 
 class Behaviour:
@@ -116,11 +135,27 @@ class Behaviour:
             inside()
         with self.lock:
             results = [self.ledger.apply(entry) for entry in entries]
+        for entry in entries:
+            if entry.data[0:1] == b"w":
+                cast(Machine, self).wake_at(entry.time_ms + WAKE_DELAY_MS)
         if self.fail == "results":
             results.pop()
         if self.fail == "result_type":
             results[0] = 5  # type: ignore[call-overload]
         return results
+
+    def evaluate(self, batch: libraft.Batch) -> libraft.Evaluation:
+        self.enter("evaluate")
+        return self.evaluate_all(batch)
+
+    async def evaluate_async(self, batch: libraft.Batch) -> libraft.Evaluation:
+        await self.enter_async("evaluate")
+        return self.evaluate_all(batch)
+
+    def evaluate_all(self, batch: libraft.Batch) -> libraft.Evaluation:
+        if self.fail == "host":
+            raise libraft.HostFaultError("planned failure of host")
+        return evaluation_of(batch)
 
     def query(self, data: bytes) -> bytes | None:
         self.enter("query")
@@ -244,6 +279,8 @@ class OnDisk(Behaviour, libraft.OnDiskStateMachine[bytes]):
 
 
 class AsyncMemory(Behaviour, libraft.StateMachine):
+    evaluate = Behaviour.evaluate_async  # type: ignore[assignment]
+
     async def apply(self, entries: list[libraft.Entry]) -> libraft.machine.Results:
         await self.enter_async("apply")
         await asyncio.sleep(self.block_s)
@@ -262,6 +299,8 @@ class AsyncMemory(Behaviour, libraft.StateMachine):
 
 
 class AsyncConcurrent(Concurrent):
+    evaluate = Behaviour.evaluate_async  # type: ignore[assignment]
+
     async def apply(  # type: ignore[override]
         self, entries: list[libraft.Entry]
     ) -> libraft.machine.Results:
@@ -287,6 +326,8 @@ class AsyncConcurrent(Concurrent):
 
 
 class AsyncOnDisk(OnDisk):
+    evaluate = Behaviour.evaluate_async  # type: ignore[assignment]
+
     async def open(self) -> int:  # type: ignore[override]
         await asyncio.sleep(0)
         return super().open()

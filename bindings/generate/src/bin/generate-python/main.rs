@@ -22,6 +22,7 @@ const BY_HAND: &[(&str, &[&str])] = &[
     ("_libraft", &["Completion", "Entry", "Future"]),
     ("catalog", &["GroupFactory"]),
     ("errors", &["Error"]),
+    ("machine", &["Batch", "Evaluation", "HostFaultError"]),
     ("machine", &["ConcurrentStateMachine", "OnDiskStateMachine", "Refusal", "StateMachine"]),
     ("objects", &["CommandError", "Context", "Method", "ObjectStateMachine", "Replicated"]),
     ("objects", &["command", "connect", "context", "proxy", "query", "replicate"]),

@@ -11,17 +11,30 @@ need no test framework.
 """
 
 from libraft._libraft import Entry
+from libraft.catalog import AnyMachine
+from libraft.machine import _alarm_of
 from libraft.testing.async_cluster import AsyncCluster
 from libraft.testing.cluster import Cluster, ClusterNode
 
-__all__ = ["AsyncCluster", "Cluster", "ClusterNode", "entries"]
+__all__ = ["AsyncCluster", "Cluster", "ClusterNode", "entries", "wake_time_ms"]
 
 
 def entries(
-    *data: bytes, first_index: int = 1, term: int = 1, machine_version: int = 0
+    *data: bytes,
+    first_index: int = 1,
+    term: int = 1,
+    machine_version: int = 0,
+    time_ms: int = 0,
+    is_effect: bool = False,
 ) -> list[Entry]:
     """Returns entries with consecutive indexes, to call a state machine's `apply` directly."""
+    numbers = {"term": term, "machine_version": machine_version, "time_ms": time_ms}
     return [
-        Entry(one, index=index, term=term, machine_version=machine_version)
+        Entry(one, index=index, is_effect=is_effect, **numbers)
         for index, one in enumerate(data, first_index)
     ]
+
+
+def wake_time_ms(machine: AnyMachine) -> int | None:
+    """Experimental: the time that a state machine has asked for with `wake_at`, if any."""
+    return _alarm_of(machine).time_ms()
