@@ -68,6 +68,7 @@ def test_each_request_counts_once_through_a_reload_and_kills(tmp_path: Path) -> 
         refusal = (409, "visits would be negative")
         assert request(address, "POST", "?by=-1", "refused") == refusal
         assert request(address, "POST", "?by=1")[0] == 422
+        assert request(address, "POST", "?by=1", "refused")[0] == 422
 
         clients = [threads.submit(send) for _ in range(CLIENTS)]
         try:

@@ -33,5 +33,6 @@ async def refused(request, error):
 @app.exception_handler(libraft.Error)
 async def failed(request, error):
     may_repeat = error.retriable or error.outcome == libraft.Outcome.UNKNOWN
-    statuses = {libraft.Code.INVALID_ARGUMENT: 400, libraft.Code.ALREADY_APPLIED: 410}
-    return PlainTextResponse(error.message, statuses.get(error.code, 503 if may_repeat else 500))
+    statuses = {"INVALID_ARGUMENT": 400, "ALREADY_APPLIED": 410, "IDEMPOTENCY_CONFLICT": 422}
+    status = statuses.get(error.code.name, 503 if may_repeat else 500)
+    return PlainTextResponse(error.message, status)
