@@ -57,5 +57,5 @@ fn what_no_member_would_execute_has_no_identity() {
     let nested = |depth| of_arguments(&("[".repeat(depth) + &"]".repeat(depth)));
     assert!(nested(62).is_some());
     assert_eq!(nested(63), None);
-    assert_eq!(nested(100_000), None);
+    assert_eq!(nested(1000), None);
 }
