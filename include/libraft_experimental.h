@@ -27,9 +27,9 @@
 //
 // With a libraft_evaluator, a state machine runs each proposal on the leader alone, and need not be
 // deterministic there. Its `evaluate` turns a batch of proposals into results and one EFFECT, and
-// `apply` gets only effects. An effect is applied only to the very state from which it was computed,
-// and no result or refusal reaches a caller before that effect has committed. A proposal may be
-// evaluated again after a failover, but at most one run takes effect. This needs feature level 3.
+// `apply` gets only effects. An effect is applied only to the very state from which it was
+// computed, and no result or refusal reaches a caller before that effect has committed. A proposal
+// may run again after a failover, but at most one run takes effect. This needs feature level 3.
 //
 //   libraft_request_set_evaluation   gives the effect, and says how many proposals are answered
 //   libraft_request_wake_at          wakes any state machine at a time, such as the next expiry

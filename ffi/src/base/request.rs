@@ -458,7 +458,7 @@ impl RequestObject {
         let count = self.batch()?.requests_count;
         if !(1..=count).contains(&results_count) {
             return Err(boundary::invalid(format!(
-                "`results_count` is {results_count}, but must be 1 to {count}, the size of the batch"
+                "`results_count` is {results_count}, but must be from 1 to the batch's {count}"
             )));
         }
         self.amend(|answer| {
