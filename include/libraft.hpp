@@ -8,7 +8,7 @@
  * Every member of a group applies the same entries in the same order. Acknowledged entries survive
  * the loss of a minority of the members. A program that needs only keys, watches and locks writes
  * no state machine: it opens a Store (libraft/store.hpp). A process that is no member reaches the
- * groups through a Client (libraft/client.hpp). The catalog, checkpoint stores, supplied
+ * groups through a Client (libraft/client.hpp). The catalog, effects, checkpoint stores, supplied
  * connections and stopped nodes are in libraft/experimental.hpp.
  *
  * The C++ API consists of headers only and needs C++23. It is built on the C API in

@@ -23,6 +23,7 @@ inline constexpr Timeout wait_forever = Timeout::max();
 /// The options of a proposal, from a member or a client: see libraft_call_options.
 struct ProposeOptions {
   /// An entry whose key the group knows is not applied, and its caller gets the first result.
+  /// The same key with other bytes fails with Code::idempotency_conflict.
   std::optional<std::string> idempotency_key{};
   /// Without an `idempotency_key`, the library generates one for this call.
   bool idempotent = false;

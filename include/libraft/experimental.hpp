@@ -5,6 +5,7 @@
 
 #include "../libraft.hpp"
 #include "catalog.hpp"
+#include "evaluation.hpp"
 #include "extensions.hpp"
 #include "file_system.hpp"
 #include "stopped.hpp"

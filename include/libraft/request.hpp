@@ -116,16 +116,23 @@ struct Entry {
   std::uint64_t index;
   /// The term in which it was proposed.
   std::uint64_t term;
-  /// The bytes that were proposed.
+  /// The bytes that were proposed, or an effect. Only the entry that experimental::wake_at has
+  /// asked for is empty.
   bytes_view data;
   /// Its position in the request, from 0: for ApplyRequest::set_result.
   std::size_t position;
   /// The active version of the state machine, the same on all members: see
   /// GroupOptions::machine_version.
   std::uint64_t machine_version;
+  /// The leader's clock when it made the entry, in milliseconds since the Unix epoch: the same on
+  /// all members. It can go back, and is 0 below feature level 3.
+  std::uint64_t time_ms = 0;
+  /// Whether `data` is an effect, and not a command: see experimental::Evaluating.
+  bool is_effect = false;
 
   static Entry from_c(const libraft_entry &raw, std::size_t at) noexcept {
-    return {raw.index, raw.term, {raw.data, raw.data_len}, at, raw.machine_version};
+    const bytes_view bytes(raw.data, raw.data_len);
+    return {raw.index, raw.term, bytes, at, raw.machine_version, raw.time_ms, raw.is_effect == 1};
   }
 };
 

@@ -72,6 +72,8 @@ class AnyStateMachine : public detail::Interface {
   virtual Result<void *> prepare_any() = 0;
   virtual Result<void> save_any(void *snapshot, SnapshotWriter &writer) = 0;
   virtual void release_any(void *snapshot) noexcept = 0;
+  // Only experimental::Evaluating has one.
+  virtual const libraft_evaluator *evaluator_any() const noexcept { return nullptr; }
 };
 
 /// The state is in memory, and rebuilt from a snapshot and the log at every start, when it must be
@@ -151,9 +153,10 @@ namespace detail {
 
 struct MachineCallbacks {
   /// Passes a request to a function of the state machine, as its last argument.
-  template <typename Kind, typename Method, typename... Arguments>
+  template <typename Machine = AnyStateMachine, typename Kind, typename Method,
+            typename... Arguments>
   static std::int32_t serve(void *self, Kind request, Method method, Arguments... arguments) {
-    AnyStateMachine &machine = object_of<AnyStateMachine>(self);
+    auto &machine = static_cast<Machine &>(object_of<AnyStateMachine>(self));
     const auto code = request.answer([&] { return (machine.*method)(arguments..., request); });
     return code == LIBRAFT_OK && request.is_deferred_ ? LIBRAFT_PENDING : code;
   }
@@ -211,6 +214,7 @@ struct MachineCallbacks {
     raw.quick = machine->quick();
     raw.restores_asynchronously = machine->restores_asynchronously();
     raw.concurrent_queries = machine->concurrent_queries();
+    raw.evaluator = machine->evaluator_any();
     raw.open = open;
     raw.apply = apply;
     raw.query = query;
