@@ -120,6 +120,7 @@ static void start_group(const struct request *request, libraft_node *node) {
   libraft_group *group = NULL;
   char *list = present(strdup(request_text(request, "members"))), *rest = list, *part;
   options.group_id = request_number(request, "group");
+  options.machine_version = request_number(request, "machine_version");
   options.initial_members = members;
   while ((part = next_part(&rest)) != NULL && options.initial_members_count < STEPS_MAX) {
     libraft_initial_member *member = &members[options.initial_members_count++];
@@ -134,6 +135,8 @@ static void start_group(const struct request *request, libraft_node *node) {
                   request_is(request, "quick", "1"), folder == NULL ? "" : folder);
   machine_set_fail(machine, request_text(request, "fail"));
   libraft_state_machine table = machine_table(machine);
+  libraft_evaluator evaluator = machine_evaluator(request_number(request, "evaluates_from"));
+  table.evaluator = request_find(request, "evaluates_from") != NULL ? &evaluator : NULL;
   int32_t code = libraft_group_start(node, &options, &table, &group, &error);
   if (code == LIBRAFT_OK) {
     struct hosted_group hosted = {request_number(request, "node"), options.group_id, group,
@@ -277,6 +280,14 @@ static void set_machine(const struct request *request, struct machine *machine) 
   answer_ok(request->id);
 }
 
+static void wake_at(const struct request *request, libraft_group *group) {
+  libraft_error *error = NULL;
+  uint64_t time_ms = request_find(request, "time_ms") != NULL ? request_number(request, "time_ms")
+                                                              : LIBRAFT_WAKE_NEVER;
+  int32_t code = libraft_group_wake_at(group, time_ms, &error);
+  answer_code(request->id, code, error);
+}
+
 static void dump(const char *id, struct machine *machine) {
   struct answer answer;
   answer_begin(&answer, id, "ok");
@@ -370,6 +381,8 @@ static void serve_at_once(const struct request *request, libraft_node *node,
     set_events(request, hosted);
   } else if (is_command(request, "machine")) {
     set_machine(request, hosted->machine);
+  } else if (is_command(request, "wake_at")) {
+    wake_at(request, hosted->group);
   } else if (is_command(request, "misuse")) {
     misuse(request, hosted);
   } else {

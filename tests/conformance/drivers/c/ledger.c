@@ -1,5 +1,6 @@
 #include "ledger.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -85,6 +86,12 @@ static uint64_t fnv(uint64_t hash, const uint8_t *data, size_t length) {
   return hash;
 }
 
+static void set_number(struct ledger *ledger, const char *key, uint64_t number) {
+  char text[24];
+  snprintf(text, sizeof text, "%" PRIu64, number);
+  set(ledger, copy((const uint8_t *)key, strlen(key)), copy((uint8_t *)text, strlen(text)));
+}
+
 void ledger_apply(struct ledger *ledger, const libraft_entry *entry) {
   const uint8_t *data = entry->data;
   uint8_t index[8];
@@ -92,6 +99,10 @@ void ledger_apply(struct ledger *ledger, const libraft_entry *entry) {
   ledger->hash = fnv(fnv(ledger->hash, index, 8), data, entry->data_len);
   ledger->applied = entry->index;
   ledger->count++;
+  if (entry->data_len > 0 && data[0] == 'w') {
+    set_number(ledger, "time", entry->time_ms);
+    set_number(ledger, "effect", (uint64_t)entry->is_effect);
+  }
   if (entry->data_len < 2 || entry->data_len - 2 < data[1]) {
     return;
   }

@@ -69,7 +69,7 @@ const char *request_tuning(const struct request *request, int of_node, char tuni
       "proposal_bytes_max", "pending_bytes_max", "pending_count_max", "snapshot_entries",
       "snapshot_log_bytes", "retained_entries", "proposal_timeout_ms",
       "snapshot_transfer_timeout_ms", "snapshot_restore_timeout_ms",
-      "state_comparison_interval_ms", NULL};
+      "state_comparison_interval_ms", "evaluate_timeout_ms", NULL};
   tuning[0] = '\0';
   for (const char *const *name = of_node ? node : group; *name != NULL; name++) {
     size_t used = strlen(tuning);

@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -62,6 +64,7 @@ struct task {
   int32_t (*run)(struct task *task);
   const libraft_entry *const *entries;
   size_t entries_count;
+  const libraft_batch *batch;
   libraft_results *results;
   struct bytes state; /* what is to be saved */
   libraft_snapshot_writer *writer;
@@ -123,12 +126,15 @@ static int32_t respond(struct task task) {
   return LIBRAFT_PENDING;
 }
 
+enum { WAKE_DELAY_MS = 50, TOKEN_BYTES_MAX = 5 * 21 };
+
 /* Applies the entries up to the first that fails. */
 static int32_t apply_entries(struct task *task) {
   struct machine *machine = task->machine;
   for (size_t i = 0; i < task->entries_count; i++) {
     const libraft_entry *entry = task->entries[i];
-    if (entry->data_len > 0 && *(const char *)entry->data == 'x') {
+    int kind = entry->data_len > 0 ? *(const char *)entry->data : 0;
+    if (kind == 'x') {
       char *message = present(strndup((const char *)entry->data + 1, entry->data_len - 1));
       int32_t code = fail(task->request, LIBRAFT_ERR_APPLY_FAILED, message);
       free(message);
@@ -138,7 +144,10 @@ static int32_t apply_entries(struct task *task) {
     ledger_apply(&machine->ledger, entry);
     put_number(result, machine->ledger.count, 8);
     int32_t code = libraft_results_set(task->results, i, result, sizeof result, NULL);
-    if (code == LIBRAFT_OK && *(const char *)entry->data == '!') {
+    if (code == LIBRAFT_OK && kind == 'w') {
+      code = libraft_request_wake_at(task->request, entry->time_ms + WAKE_DELAY_MS, NULL);
+    }
+    if (code == LIBRAFT_OK && kind == '!') {
       char *message = present(strndup((const char *)entry->data + 1, entry->data_len - 1));
       code = libraft_results_refuse(task->results, i, message, NULL);
       free(message);
@@ -183,6 +192,61 @@ static int32_t apply(void *user_data, libraft_request *request, const libraft_en
                                .entries = entries,
                                .entries_count = count,
                                .results = results});
+}
+
+/* Answers the request at `position` with a token, and ends the evaluation there. */
+static int32_t give_token(struct task *task, size_t position) {
+  const libraft_batch *batch = task->batch;
+  size_t length = batch->requests[position]->data_len;
+  uint64_t random = 0;
+  if (getrandom(&random, sizeof random, 0) != sizeof random) {
+    return fail_errno(task->request, LIBRAFT_HOST_FAULT, "getrandom");
+  }
+  char *effect = present(malloc(length + TOKEN_BYTES_MAX)), *token = effect + length;
+  memcpy(effect, batch->requests[position]->data, length);
+  snprintf(token, TOKEN_BYTES_MAX, "%" PRIu64 ":%" PRIu64 ":%" PRIu64 ":%" PRIu64 ":%" PRIu64,
+           batch->index, batch->term, batch->machine_version, batch->time_ms, random);
+  int32_t code = libraft_results_set(task->results, position, token, strlen(token), NULL);
+  if (code == LIBRAFT_OK) {
+    length += strlen(token);
+    code = libraft_request_set_evaluation(task->request, position + 1, effect, length, NULL);
+  }
+  free(effect);
+  return code;
+}
+
+static int32_t run_evaluate(struct task *task) {
+  size_t count = task->batch->requests_count;
+  int32_t code = behave(task->machine, task->request, "evaluate", LIBRAFT_ERR_EVALUATE_FAILED);
+  if (code == LIBRAFT_OK) {
+    code = behave(task->machine, task->request, "host", LIBRAFT_HOST_FAULT);
+  }
+  for (size_t i = 0; i < count && code == LIBRAFT_OK; i++) {
+    const char *data = task->batch->requests[i]->data;
+    size_t length = task->batch->requests[i]->data_len;
+    if (length == 0 || (data[0] != 'x' && data[0] != '!')) {
+      return give_token(task, i);
+    }
+    char *message = present(strndup(data + 1, length - 1));
+    code = data[0] == 'x' ? fail(task->request, LIBRAFT_ERR_EVALUATE_FAILED, message)
+                          : libraft_results_refuse(task->results, i, message, NULL);
+    free(message);
+  }
+  return code == LIBRAFT_OK ? libraft_request_set_evaluation(task->request, count, NULL, 0, NULL)
+                            : code;
+}
+
+static int32_t evaluate(void *user_data, libraft_request *request, const libraft_batch *batch,
+                        libraft_results *results) {
+  return respond((struct task){.machine = user_data,
+                               .request = request,
+                               .run = run_evaluate,
+                               .batch = batch,
+                               .results = results});
+}
+
+libraft_evaluator machine_evaluator(uint64_t evaluates_from) {
+  return (libraft_evaluator){sizeof(libraft_evaluator), evaluate, evaluates_from};
 }
 
 static int32_t query(void *user_data, libraft_request *request, const void *key, size_t length,

@@ -3,6 +3,7 @@
 #ifndef DRIVER_MACHINE_H
 #define DRIVER_MACHINE_H
 
+#include <libraft_experimental.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -31,6 +32,7 @@ extern atomic_uint_fast64_t destroyed;
 struct machine *machine_new(int32_t kind, int is_async, int is_quick, const char *folder);
 /* The callbacks for the library. */
 libraft_state_machine machine_table(struct machine *machine);
+libraft_evaluator machine_evaluator(uint64_t evaluates_from);
 
 void machine_set_fail(struct machine *machine, const char *callback);
 void machine_set_pend(struct machine *machine, const char *callback);

@@ -49,15 +49,17 @@ void make(const Request &request, bool blocks, Start start) {
   }
 }
 
+std::optional<std::uint64_t> optional_number(const Request &request, const std::string &name) {
+  return request.find(name) != nullptr ? std::optional(request.number(name)) : std::nullopt;
+}
+
 libraft::ProposeOptions propose_options(const Request &request) {
   libraft::ProposeOptions options;
   if (request.find("idempotency_key") != nullptr) {
     options.idempotency_key = request.bytes("idempotency_key");
   }
   options.idempotent = request.is_on("idempotent");
-  if (request.find("expected_term") != nullptr) {
-    options.expected_term = request.number("expected_term");
-  }
+  options.expected_term = optional_number(request, "expected_term");
   return options;
 }
 
@@ -165,6 +167,10 @@ libraft::Result<Words> Host::at_once(const Request &request) {
   if (command == "events") {
     return to_words(set_events(request));
   }
+  if (command == "wake_at") {
+    const auto time_ms = optional_number(request, "time_ms");
+    return to_words(libraft::experimental::wake_at(*started->group, time_ms));
+  }
   if (command == "machine") {
     return to_words(set_machine(request));
   }
@@ -196,6 +202,7 @@ libraft::Result<Words> Host::open(const Request &request) {
 libraft::Result<Words> Host::start_group(const Request &request) {
   libraft::GroupOptions options;
   options.group_id = request.number("group");
+  options.machine_version = request.number("machine_version");
   for (const std::string &member : request.list("members")) {
     const auto [node_id, address] = cut(member, '@');
     options.initial_members.push_back({std::strtoull(node_id.c_str(), nullptr, 10), address});
@@ -204,10 +211,12 @@ libraft::Result<Words> Host::start_group(const Request &request) {
   options.tuning = request.tuning({"proposal_bytes_max", "pending_bytes_max", "pending_count_max",
                                    "snapshot_entries", "snapshot_log_bytes", "retained_entries",
                                    "snapshot_transfer_timeout_ms", "snapshot_restore_timeout_ms",
-                                   "state_comparison_interval_ms", "proposal_timeout_ms"});
+                                   "state_comparison_interval_ms", "proposal_timeout_ms",
+                                   "evaluate_timeout_ms"});
   auto machine =
       std::make_shared<Shared>(Form{request.text("machine"), request.text("style") == "async",
-                                    request.is_on("quick"), request.bytes("state")});
+                                    request.is_on("quick"), request.bytes("state"),
+                                    optional_number(request, "evaluates_from")});
   machine->set_fail(request.text("fail"));
   libraft::Result<libraft::Group> group =
       (*node(request))->start_group(options, make_machine(machine));

@@ -20,6 +20,10 @@ libraft::Result<std::uint64_t> Ledger::apply(const libraft::Entry &entry) {
   }
   applied = entry.index;
   ++count;
+  if (data.text().starts_with('w')) {
+    items["time"] = std::to_string(entry.time_ms);
+    items["effect"] = entry.is_effect ? "1" : "0";
+  }
   if (data.size() < 2 || data.size() - 2 < data[1]) {
     return count;
   }

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <random>
 #include <stdexcept>
 #include <thread>
 
@@ -13,7 +14,11 @@ namespace driver {
 
 std::atomic<std::uint64_t> destroyed{0};
 
+using libraft::experimental::EvaluateRequest;
+
 namespace {
+
+constexpr std::uint64_t wake_delay_ms = 50;
 
 /// Fails as a user's state machine would: with an exception, if exceptions are enabled.
 libraft::Error failure(libraft::Code code, const std::string &message) {
@@ -140,12 +145,43 @@ libraft::Result<void> Shared::apply(libraft::ApplyRequest &request) {
     if (!count) {
       return failure(libraft::Code::apply_failed, count.error().message());
     }
-    if (entry.data.text().front() == '!') {
+    if (entry.data.text().starts_with('w')) {
+      libraft::experimental::wake_at(request, entry.time_ms + wake_delay_ms).value();
+    }
+    if (entry.data.text().starts_with('!')) {
       request.refuse(entry.position, entry.data.string().substr(1));
     } else {
       request.set_result(entry.position, little_endian(*count, 8));
     }
   }
+  return {};
+}
+
+libraft::Result<void> Shared::evaluate(EvaluateRequest &request) {
+  if (const auto behaved = behave("evaluate"); !behaved) {
+    return behaved;
+  }
+  if (const std::lock_guard<std::mutex> lock(mutex_); fail_ == "host") {
+    return libraft::experimental::HostFault("planned failure of host");
+  }
+  for (const auto [data, position] : request.requests()) {
+    if (data.text().starts_with('x')) {
+      return failure(libraft::Code::evaluate_failed, data.sub(1).string());
+    }
+    if (!data.text().starts_with('!')) {
+      std::string token;
+      for (const std::uint64_t field :
+           {request.index(), request.term(), request.machine_version(), request.time_ms()}) {
+        token += std::to_string(field) + ":";
+      }
+      token += std::to_string(std::random_device()());
+      request.set_result(position, token);
+      request.set_evaluation(position + 1, data.string() + token);
+      return {};
+    }
+    request.refuse(position, data.sub(1).string());
+  }
+  request.set_evaluation(request.requests().size());
   return {};
 }
 
@@ -241,7 +277,9 @@ libraft::Result<void> respond(const Form &form, Kind &request, Body body) {
 template <typename Base>
 class Common : public Base {
  public:
-  explicit Common(std::shared_ptr<Shared> shared) : shared_(std::move(shared)) {}
+  template <typename... Arguments>
+  explicit Common(std::shared_ptr<Shared> shared, Arguments... of_base)
+      : Base(of_base...), shared_(std::move(shared)) {}
   ~Common() override { ++destroyed; }
 
   bool quick() const noexcept override { return shared_->form().is_quick; }
@@ -263,6 +301,11 @@ class Common : public Base {
       return shared->restore(restore);
     });
   }
+  /// It overrides a function only if `Base` evaluates.
+  libraft::Result<void> evaluate(EvaluateRequest &request) {
+    return respond(shared_->form(), request,
+                   [shared = shared_](EvaluateRequest &batch) { return shared->evaluate(batch); });
+  }
 
  protected:
   libraft::Result<void> save(const Ledger &ledger, libraft::SnapshotWriter &writer) {
@@ -275,10 +318,11 @@ class Common : public Base {
   const std::shared_ptr<Shared> shared_;
 };
 
-class Memory final : public Common<libraft::StateMachine> {
-  using Common::Common;
+template <typename Base>
+class Memory final : public Common<Base> {
+  using Common<Base>::Common;
   libraft::Result<void> save_snapshot(libraft::SnapshotWriter &writer) override {
-    return save(shared_->ledger(), writer);
+    return this->save(this->shared_->ledger(), writer);
   }
 };
 
@@ -292,23 +336,30 @@ class Preparing : public Common<Base> {
   }
 };
 
-using Concurrent = Preparing<libraft::ConcurrentStateMachine<Ledger>>;
-
-class Disk final : public Preparing<libraft::OnDiskStateMachine<Ledger>> {
-  using Preparing::Preparing;
-  libraft::Result<void> sync(libraft::SyncRequest &) override { return shared_->sync(); }
+template <typename Base>
+class Disk final : public Preparing<Base> {
+  using Preparing<Base>::Preparing;
+  libraft::Result<void> sync(libraft::SyncRequest &) override { return this->shared_->sync(); }
 };
+
+template <template <typename> class Machine, typename Base>
+std::shared_ptr<libraft::AnyStateMachine> make(const std::shared_ptr<Shared> &shared) {
+  if (const std::optional<std::uint64_t> from = shared->form().evaluates_from) {
+    return std::make_shared<Machine<libraft::experimental::Evaluating<Base>>>(shared, *from);
+  }
+  return std::make_shared<Machine<Base>>(shared);
+}
 
 }  // namespace
 
 std::shared_ptr<libraft::AnyStateMachine> make_machine(const std::shared_ptr<Shared> &shared) {
   if (shared->form().kind == "disk") {
-    return std::make_shared<Disk>(shared);
+    return make<Disk, libraft::OnDiskStateMachine<Ledger>>(shared);
   }
   if (shared->form().kind == "concurrent") {
-    return std::make_shared<Concurrent>(shared);
+    return make<Preparing, libraft::ConcurrentStateMachine<Ledger>>(shared);
   }
-  return std::make_shared<Memory>(shared);
+  return make<Memory, libraft::StateMachine>(shared);
 }
 
 }  // namespace driver

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <functional>
+#include <libraft/experimental.hpp>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -23,6 +24,7 @@ struct Form {
   bool is_quick = false;
   /// The folder of an on-disk state machine.
   std::string folder;
+  std::optional<std::uint64_t> evaluates_from{};
 };
 
 /// The ledger and its behaviour, shared by the state machine and the driver's commands.
@@ -42,6 +44,7 @@ class Shared {
   // The callbacks.
   libraft::Result<void> open(libraft::OpenRequest &request);
   libraft::Result<void> apply(libraft::ApplyRequest &request);
+  libraft::Result<void> evaluate(libraft::experimental::EvaluateRequest &request);
   libraft::Result<void> query(libraft::QueryRequest &request);
   libraft::Result<void> sync();
   libraft::Result<Ledger> prepare();
