@@ -37,8 +37,14 @@ impl Spelling for Java {
     }
 }
 
+/// A point in time, and so no `Duration`. It stays a number, as in an entry and a batch.
+pub const UNIX_TIME: &str = "time_ms";
+
 /// Milliseconds are a `Duration`, so their name has no unit.
 pub fn name(in_rust: &str) -> String {
+    if in_rust == UNIX_TIME {
+        return camel_case(in_rust);
+    }
     camel_case(&in_rust.replace("_ms", ""))
 }
 

@@ -212,8 +212,9 @@ abstract class GroupCalls extends NativeObject {
 
     /**
      * Experimental: asks for an entry without data once the leader's clock has reached {@code
-     * time}, in milliseconds since the Unix epoch. A state machine that evaluates gets an empty
-     * request instead. Without a time, it cancels. It never blocks, so a callback may call it.
+     * timeMs}, in milliseconds since the Unix epoch. A state machine that evaluates gets an
+     * empty request instead. Without a time, it cancels. It never blocks, so a callback may
+     * call it.
      *
      * <p>Call it on every member, from the state: only the leader acts on it. The last call
      * wins. The time is cleared before a restore, and before {@code apply} gets what it has
@@ -225,17 +226,18 @@ abstract class GroupCalls extends NativeObject {
 
     /**
      * Experimental: asks for an entry without data once the leader's clock has reached {@code
-     * time}, in milliseconds since the Unix epoch. A state machine that evaluates gets an empty
-     * request instead. Without a time, it cancels. It never blocks, so a callback may call it.
+     * timeMs}, in milliseconds since the Unix epoch. A state machine that evaluates gets an
+     * empty request instead. Without a time, it cancels. It never blocks, so a callback may
+     * call it.
      *
      * <p>Call it on every member, from the state: only the leader acts on it. The last call
      * wins. The time is cleared before a restore, and before {@code apply} gets what it has
      * asked for.
      *
-     * @param time the time ms
+     * @param timeMs the time ms
      */
-    public void wakeAt(Duration time) {
-        handle.call("Group.wake_at", ValueReader::readVoid, time);
+    public void wakeAt(long timeMs) {
+        handle.call("Group.wake_at", ValueReader::readVoid, timeMs);
     }
 
     /**
