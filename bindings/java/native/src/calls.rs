@@ -10,7 +10,7 @@ use libraft_shared::{Class, Language, LogQueue, Value};
 use crate::completions::{Call, Completions};
 use crate::encoding::{Values, decode, mismatch};
 use crate::factory::JavaFactory;
-use crate::machine::{self, JavaMachine};
+use crate::machine::{self, JavaAlarm, JavaMachine};
 use crate::storage::JavaStorage;
 use crate::{handles, snapshot};
 
@@ -44,6 +44,11 @@ pub fn invoke(mut given: Values) -> Result<Value> {
         }
         "Storage.is_call_cancelled" => Value::Flag(Cancellation::of_storage_call().is_cancelled()),
         "Request.is_cancelled" => Value::Flag(machine::is_cancelled(given.read("request")?)),
+        "Alarm.create" => JavaAlarm::default().into(),
+        "Alarm.time_ms" => {
+            let JavaAlarm(alarm) = given.read("this")?;
+            alarm.time_ms().map_or(Value::Nothing, |it| Value::Id(it.into()))
+        }
         "Log.create" => Log(LogQueue::new(())).into(),
         "Log.origin" => Value::Id(given.read::<Log>("this")?.0.origin().into()),
         "Log.take" => {
@@ -65,6 +70,10 @@ fn act(name: &str, mut given: Values) -> Result<Value> {
             let request = given.read("request")?;
             let answer = given.read::<Bytes>("answer")?;
             machine::answer(request, decode(answer.into())?.value());
+        }
+        "Alarm.wake_at" => {
+            let JavaAlarm(alarm) = given.read("this")?;
+            alarm.wake_at(given.read::<Option<u64>>("time_ms")?);
         }
         "Log.set_level" => {
             let Log(records) = given.read("this")?;

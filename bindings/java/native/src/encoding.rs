@@ -125,6 +125,10 @@ impl Writer {
         &self.0
     }
 
+    pub fn into_written(self) -> Vec<u8> {
+        self.0
+    }
+
     /// Java must free the handles of the objects in `value`.
     pub fn value(&mut self, value: Value) -> Result<()> {
         match value {
@@ -176,6 +180,13 @@ impl Writer {
     /// The items follow.
     pub fn list(&mut self, count: usize) {
         self.int(LIST, count as i32);
+    }
+
+    pub fn byte_strings(&mut self, items: &[Bytes]) {
+        self.list(items.len());
+        for item in items {
+            self.bytes(BYTES, item);
+        }
     }
 
     pub fn completion(&mut self, completion: Completion) {

@@ -5,21 +5,21 @@ use std::sync::{Arc, OnceLock};
 
 use libraft::internals::lock::Mutex;
 use libraft::machine::{
-    AnyReply, AppliedEntry, Argument, EntryResult, MachineError, MachineKind, MachineResult,
-    Opened, QueryHandler, Refusal, Reply, Request, RequestHandler, RequestKind, Saved,
-    SnapshotSaver, SnapshotWriter, StateGuard,
+    Alarm, AnyReply, AppliedEntry, Argument, Batch, EntryResult, Evaluation, MachineError,
+    MachineKind, MachineResult, Opened, QueryHandler, Refusal, Reply, Request, RequestHandler,
+    RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
 };
-use libraft::{Bytes, GroupOptions, Machine, Result};
-use libraft_shared::{Requests, Value};
+use libraft::{Bytes, Code, GroupOptions, Machine, Result};
+use libraft_shared::{Class, Requests, Value};
 
 use crate::callback::Callback;
 use crate::encoding::{Values, Writer, read};
 use crate::handles;
 use crate::snapshot::Stream;
 
-// The core numbers the kinds of requests. These two calls follow them.
-const RELEASE: i32 = 8;
-const DESTROY: i32 = 9;
+// The core numbers the kinds of requests from 1. These two calls are not among them.
+const RELEASE: i32 = -1;
+const DESTROY: i32 = -2;
 
 static REQUESTS: Requests<Unanswered> = Requests::new();
 
@@ -30,6 +30,16 @@ pub struct JavaMachine {
     restores_asynchronously: bool,
     has_query: bool,
     has_concurrent_queries: bool,
+    evaluates_from: Option<u64>,
+    alarm: Option<JavaAlarm>,
+}
+
+/// What `Alarm.java` refers to.
+#[derive(Clone, Default)]
+pub struct JavaAlarm(pub Alarm);
+
+impl Class for JavaAlarm {
+    const NAME: &str = "Alarm";
 }
 
 /// Shared by the state machine and its prepared snapshots. Dropping it calls `destroy`.
@@ -68,6 +78,8 @@ impl JavaMachine {
             restores_asynchronously: given.read("restores_asynchronously")?,
             has_query: given.read("has_query")?,
             has_concurrent_queries: given.read("has_concurrent_queries")?,
+            evaluates_from: given.read("evaluates_from")?,
+            alarm: given.read("alarm")?,
         };
         // The options come last, so that the state machine is destroyed even if they are wrong.
         Ok((given.read("options")?, Machine::deferred(machine)))
@@ -91,6 +103,14 @@ impl RequestHandler for JavaMachine {
         let bridge = self.bridge.clone();
         let query = move |data, reply| bridge.ask(Request::Query(data, reply), None);
         (self.has_query && self.has_concurrent_queries).then(|| QueryHandler::deferred(query))
+    }
+
+    fn evaluates_from(&self) -> Option<u64> {
+        self.evaluates_from
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.alarm.as_ref().map(|it| it.0.clone())
     }
 
     fn handle(&mut self, request: Request) {
@@ -118,6 +138,7 @@ impl Bridge {
         let (input, stream) = match argument {
             Argument::None => (Vec::new(), None),
             Argument::Entries(entries) => (flatten(&entries), None),
+            Argument::Batch(batch) => (encode(&batch), None),
             Argument::Data(data) => (data.into(), None),
             Argument::Writer(writer) => (numbers(view.as_slice()), Some(Stream::Writer(writer))),
             Argument::Reader(reader) => {
@@ -159,11 +180,16 @@ impl Drop for Prepared {
 pub fn answer(number: u64, value: Value) {
     let Some(Unanswered { reply, stream: _stream, bridge }) = REQUESTS.take(number) else { return };
     match (reply, value) {
+        // This includes a call into Java that has found no memory.
+        (AnyReply::Evaluated(reply), Value::Error(error)) if error.code != Code::EvaluateFailed => {
+            reply.send(Err(MachineError::host_fault(error.message)));
+        }
         (reply, Value::Error(error)) => reply.fail(MachineError::new(error.message)),
         (AnyReply::Opened(reply), index) => {
             reply.send(read("applied_index", index).map(Opened::new).map_err(MachineError::from));
         }
         (AnyReply::Applied(reply), list) => reply.send(results(list)),
+        (AnyReply::Evaluated(reply), pair) => reply.send(evaluation(pair)),
         (AnyReply::Queried(reply), result) => reply.send(Ok(bytes(result))),
         (AnyReply::Prepared(reply), _) => {
             let bridge = bridge.expect("`ask` keeps it for this kind");
@@ -179,6 +205,11 @@ pub fn is_cancelled(number: u64) -> bool {
 
 pub fn stream(number: u64) -> Option<Arc<Mutex<Stream>>> {
     REQUESTS.with(number, |request| request.stream.clone())?
+}
+
+fn evaluation(pair: Value) -> MachineResult<Evaluation> {
+    let mut pair = Values::of_list(pair)?;
+    Ok(Evaluation::new(results(pair.value())?, bytes(pair.value())))
 }
 
 /// Text is the message of a refusal.
@@ -203,14 +234,24 @@ fn numbers(numbers: &[u64]) -> Vec<u8> {
     for number in numbers {
         out.number(*number);
     }
-    out.written().to_vec()
+    out.into_written()
 }
 
-/// For `Entries.java`, which reads in place: the number of entries; the index, term, end and
-/// machine version of each; then the payloads.
+/// For `Batch.java`.
+fn encode(batch: &Batch) -> Vec<u8> {
+    let mut out = Writer::default();
+    for number in [batch.index, batch.term, batch.machine_version, batch.time_ms] {
+        out.number(number);
+    }
+    out.byte_strings(&batch.requests);
+    out.into_written()
+}
+
+/// For `Entries.java`, which reads in place: the number of entries; the index, term, end, machine
+/// version and time of each, and whether it is an effect; then the payloads.
 fn flatten(entries: &[AppliedEntry]) -> Vec<u8> {
     let payloads: usize = entries.iter().map(|entry| entry.data.len()).sum();
-    let mut flat = Vec::with_capacity(4 + entries.len() * 28 + payloads);
+    let mut flat = Vec::with_capacity(4 + entries.len() * 37 + payloads);
     let mut end = 0;
     flat.extend((entries.len() as u32).to_le_bytes());
     for entry in entries {
@@ -219,6 +260,8 @@ fn flatten(entries: &[AppliedEntry]) -> Vec<u8> {
         flat.extend(entry.term.to_le_bytes());
         flat.extend(end.to_le_bytes());
         flat.extend(entry.machine_version.to_le_bytes());
+        flat.extend(entry.time_ms.to_le_bytes());
+        flat.push(entry.is_effect.into());
     }
     for entry in entries {
         flat.extend_from_slice(&entry.data);

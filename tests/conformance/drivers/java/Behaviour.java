@@ -8,6 +8,7 @@ import java.util.concurrent.CountDownLatch;
 /** How a ledger behaves from now on. Any thread may change it. */
 final class Behaviour {
     volatile long blockMs;
+    volatile long evaluatesFrom;
     volatile String fail = "none";
     private String pend = "none";
     private final List<Runnable> held = new ArrayList<>();

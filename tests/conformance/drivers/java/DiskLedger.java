@@ -14,7 +14,7 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 
 /** The ledger as a state machine that keeps its state in a file. */
-final class DiskLedger extends ConcurrentLedger implements OnDiskStateMachine<LedgerState> {
+class DiskLedger extends ConcurrentLedger implements OnDiskStateMachine<LedgerState> {
     private final Path folder;
 
     DiskLedger(Behaviour behaviour, boolean quick, boolean async, Path folder) {

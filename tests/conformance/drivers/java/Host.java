@@ -88,6 +88,7 @@ final class Host {
                             nothing -> "");
             case "take_snapshot" ->
                     answer(words, timed(words).takeSnapshot(), index -> " index=" + index);
+            case "wake_at" -> wakeAt(words);
             case "events" -> events(words);
             case "machine" -> machine(words);
             case "stop" -> answer(words, hosted(words).group.stop(), nothing -> "");
@@ -195,6 +196,12 @@ final class Host {
                         set.apply(words.number(name));
                     }
                 });
+        if (words.has("machine_version")) {
+            options.machineVersion(words.number("machine_version"));
+        }
+        if (words.has("evaluate_timeout_ms")) {
+            options.evaluateTimeout(Duration.ofMillis(words.number("evaluate_timeout_ms")));
+        }
         MemoryLedger ledger = ledger(words);
         Group group = node(words).startGroup(options, ledger);
         groups.put(
@@ -207,10 +214,21 @@ final class Host {
         behaviour.fail = words.textOr("fail", "none");
         boolean quick = words.isSet("quick");
         boolean async = words.textOr("style", "sync").equals("async");
-        return switch (words.text("machine")) {
+        String kind = words.text("machine");
+        if (words.has("evaluates_from")) {
+            behaviour.evaluatesFrom = words.number("evaluates_from");
+            kind = "evaluating " + kind;
+        }
+        return switch (kind) {
             case "memory" -> new MemoryLedger(behaviour, quick, async);
             case "concurrent" -> new ConcurrentLedger(behaviour, quick, async);
             case "disk" -> new DiskLedger(behaviour, quick, async, Path.of(words.decoded("state")));
+            case "evaluating memory" -> new EvaluatingLedger.Memory(behaviour, quick, async);
+            case "evaluating concurrent" ->
+                    new EvaluatingLedger.Concurrent(behaviour, quick, async);
+            case "evaluating disk" ->
+                    new EvaluatingLedger.Disk(
+                            behaviour, quick, async, Path.of(words.decoded("state")));
             default ->
                     throw new IllegalArgumentException(
                             "there is no machine " + words.text("machine"));
@@ -278,6 +296,16 @@ final class Host {
                             };
                         })
                 .toArray(Change[]::new);
+    }
+
+    private void wakeAt(Words words) {
+        Group group = hosted(words).group;
+        if (words.has("time_ms")) {
+            group.wakeAt(words.number("time_ms"));
+        } else {
+            group.wakeAt();
+        }
+        answer(words, "");
     }
 
     private void events(Words words) {

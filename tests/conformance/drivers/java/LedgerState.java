@@ -41,6 +41,11 @@ final class LedgerState {
         }
     }
 
+    void set(String key, long number) {
+        byte[] value = Long.toString(number).getBytes(StandardCharsets.US_ASCII);
+        values.put(key.getBytes(StandardCharsets.US_ASCII), value);
+    }
+
     LedgerState copy() {
         LedgerState copy = new LedgerState();
         copy.values.putAll(values);

@@ -1,8 +1,9 @@
+import io.libraft.Alarm;
 import io.libraft.Entries;
 import io.libraft.Entry;
 import io.libraft.Refusal;
 import io.libraft.SnapshotWriter;
-import io.libraft.StateMachine;
+import io.libraft.WakingStateMachine;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -16,7 +17,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** The ledger as an in-memory state machine. */
-class MemoryLedger implements StateMachine {
+class MemoryLedger implements WakingStateMachine {
     static final AtomicLong DESTROYED = new AtomicLong();
 
     /** The threads that answer asynchronously. */
@@ -29,6 +30,7 @@ class MemoryLedger implements StateMachine {
                     });
 
     final Behaviour behaviour;
+    private final Alarm alarm = new Alarm();
     private final boolean quick;
     private final boolean async;
     protected LedgerState state = new LedgerState();
@@ -37,6 +39,15 @@ class MemoryLedger implements StateMachine {
         this.behaviour = behaviour;
         this.quick = quick;
         this.async = async;
+    }
+
+    public Behaviour behaviour() {
+        return behaviour;
+    }
+
+    @Override
+    public Alarm alarm() {
+        return alarm;
     }
 
     @Override
@@ -65,12 +76,18 @@ class MemoryLedger implements StateMachine {
 
     private Object applyOne(Entry entry) {
         byte[] payload = entry.bytes();
-        if (payload[0] == 'x') {
+        byte verb = payload.length == 0 ? 0 : payload[0];
+        if (verb == 'x') {
             throw new IllegalStateException(
                     new String(payload, 1, payload.length - 1, StandardCharsets.UTF_8));
         }
         state.apply(entry.index(), payload);
-        if (payload[0] == '!') {
+        if (verb == 'w') {
+            state.set("time", entry.timeMs());
+            state.set("effect", entry.isEffect() ? 1 : 0);
+            alarm.wakeAt(entry.timeMs() + 50);
+        }
+        if (verb == '!') {
             return new Refusal(new String(payload, 1, payload.length - 1, StandardCharsets.UTF_8));
         }
         return LedgerState.littleEndian(8).putLong(state.count).array();
@@ -146,7 +163,7 @@ class MemoryLedger implements StateMachine {
     }
 
     /** Answers at once, from another thread, or when it is released. */
-    protected <T> CompletionStage<T> answer(String what, Callable<T> body) throws Exception {
+    public <T> CompletionStage<T> answer(String what, Callable<T> body) throws Exception {
         CompletableFuture<T> answer = new CompletableFuture<>();
         Runnable run =
                 () ->

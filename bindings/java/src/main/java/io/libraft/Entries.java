@@ -13,9 +13,13 @@ import java.util.RandomAccess;
  */
 public final class Entries extends AbstractList<Entry> implements RandomAccess {
     /**
-     * Index, term, end and machine version of an entry: see {@code flatten} in {@code machine.rs}.
+     * Index, term, end, machine version and time of an entry, and whether it is an effect: see
+     * {@code flatten} in {@code machine.rs}.
      */
-    private static final int LINE_BYTES = 28;
+    private static final int LINE_BYTES = 37;
+
+    private static final int TIME_AT = 28;
+    private static final int EFFECT_AT = 36;
 
     private static final int TABLE_START = 4;
 
@@ -32,8 +36,8 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
     }
 
     /**
-     * Makes entries for a test that calls {@link StateMachine#apply} directly. Their term is 1, and
-     * their machine version is 0.
+     * Makes entries for a test that calls {@link StateMachine#apply} directly. They are commands,
+     * their term is 1, and their machine version and their time are 0.
      *
      * @param firstIndex the index of the first entry; the others follow without gaps
      * @param payloads one for each entry; they are copied
@@ -46,10 +50,37 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
         int end = 0;
         for (int i = 0; i < payloads.length; i++) {
             end += payloads[i].length;
-            flat.putLong(firstIndex + i).putLong(1).putInt(end).putLong(0);
+            flat.putLong(firstIndex + i).putLong(1).putInt(end).putLong(0).putLong(0).put((byte) 0);
         }
         Arrays.stream(payloads).forEach(flat::put);
         return new Entries(flat.array());
+    }
+
+    /**
+     * Gives the entries of a test a time.
+     *
+     * @param timeMs in milliseconds since the Unix epoch
+     * @return a copy, in which each entry has this time
+     */
+    public Entries withTimeMs(long timeMs) {
+        return withColumn(TIME_AT, Bytes.allocate(Long.BYTES).putLong(timeMs).array());
+    }
+
+    /**
+     * Turns the entries of a test into effects. Experimental: this may change in any release.
+     *
+     * @return a copy, in which each entry {@linkplain Entry#isEffect is an effect}
+     */
+    public Entries asEffects() {
+        return withColumn(EFFECT_AT, new byte[] {1});
+    }
+
+    private Entries withColumn(int at, byte[] value) {
+        ByteBuffer copy = ByteBuffer.wrap(flat.clone());
+        for (int position = 0; position < count; position++) {
+            copy.put(TABLE_START + position * LINE_BYTES + at, value);
+        }
+        return new Entries(copy.array());
     }
 
     @Override
@@ -69,7 +100,9 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
                 view.getLong(line + 8),
                 payloadStart + start,
                 end - start,
-                view.getLong(line + 20));
+                view.getLong(line + 20),
+                view.getLong(line + TIME_AT),
+                flat[line + EFFECT_AT] != 0);
     }
 
     byte[] flat() {

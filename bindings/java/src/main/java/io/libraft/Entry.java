@@ -15,14 +15,26 @@ public final class Entry {
     private final int start;
     private final int size;
     private final long machineVersion;
+    private final long timeMs;
+    private final boolean isEffect;
 
-    Entry(Entries batch, long index, long term, int start, int size, long machineVersion) {
+    Entry(
+            Entries batch,
+            long index,
+            long term,
+            int start,
+            int size,
+            long machineVersion,
+            long timeMs,
+            boolean isEffect) {
         this.batch = batch;
         this.index = index;
         this.term = term;
         this.start = start;
         this.size = size;
         this.machineVersion = machineVersion;
+        this.timeMs = timeMs;
+        this.isEffect = isEffect;
     }
 
     /**
@@ -55,9 +67,29 @@ public final class Entry {
     }
 
     /**
+     * The leader's clock when it made the entry: the same on all members, and at each replay. It
+     * goes back if that clock does, or if the next leader's is behind.
+     *
+     * @return in milliseconds since the Unix epoch; 0 below feature level 3
+     */
+    public long timeMs() {
+        return timeMs;
+    }
+
+    /**
+     * Whether the payload is an effect of {@link EvaluatingStateMachine#evaluate}. Experimental:
+     * this may change in any release.
+     *
+     * @return false for a command
+     */
+    public boolean isEffect() {
+        return isEffect;
+    }
+
+    /**
      * The length of the payload.
      *
-     * @return in bytes, never 0
+     * @return in bytes; 0 only in the entry that {@link Alarm#wakeAt} has asked for
      */
     public int size() {
         return size;

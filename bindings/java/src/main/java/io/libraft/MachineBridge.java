@@ -23,10 +23,12 @@ final class MachineBridge extends Callback {
     private static final int SAVE = 5;
     private static final int RESTORE = 6;
     private static final int QUERY = 7;
-    private static final int RELEASE = 8;
-    private static final int DESTROY = 9;
+    private static final int EVALUATE = 8;
+    private static final int RELEASE = -1;
+    private static final int DESTROY = -2;
 
     private static final String NO_STAGE = "the callback returned null, not a stage";
+    private static final String NO_EVALUATION = "evaluate returned null, not an Evaluation";
 
     private final StateMachine machine;
     private final Callbacks callbacks;
@@ -49,6 +51,9 @@ final class MachineBridge extends Callback {
         boolean isQuick = machine.quick();
         boolean hasConcurrentQueries =
                 machine instanceof ConcurrentStateMachine<?> it && it.concurrentQueries();
+        Long evaluatesFrom =
+                machine instanceof EvaluatingStateMachine it ? it.evaluatesFrom() : null;
+        Alarm alarm = machine instanceof WakingStateMachine it ? it.alarm() : null;
         return Arrays.asList(
                 bridge.register(false),
                 machine instanceof ConcurrentStateMachine,
@@ -58,6 +63,8 @@ final class MachineBridge extends Callback {
                 bridge.overrides("query", byte[].class)
                         || bridge.overrides("queryAsync", byte[].class),
                 hasConcurrentQueries,
+                evaluatesFrom,
+                alarm == null ? null : alarm.handle(),
                 options);
     }
 
@@ -74,6 +81,7 @@ final class MachineBridge extends Callback {
                 yield settle(request, machine.restoreSnapshotAsync(in), nothing -> DONE);
             }
             case QUERY -> query(request, input);
+            case EVALUATE -> evaluate(request, Batch.read(reader(input)));
             case RELEASE -> cleanUp(() -> concurrent().releaseSnapshot(views.remove(request)));
             case DESTROY -> cleanUp(machine::destroy);
             default -> throw new AssertionError("there is no request of kind " + kind);
@@ -109,10 +117,41 @@ final class MachineBridge extends Callback {
         }
     }
 
-    /** A client must not see the stack trace, and the node has no failure to remember. */
     private static byte[] failedQuery(Throwable error) {
-        String message = Callbacks.unwrap(error).toString();
-        return new ValueWriter(null).writeFailure(ErrorCode.QUERY_FAILED, message).finish();
+        return failedCall(ErrorCode.QUERY_FAILED, error);
+    }
+
+    private byte[] evaluate(long request, Batch batch) {
+        try {
+            var stage = ((EvaluatingStateMachine) machine).evaluateAsync(batch);
+            Objects.requireNonNull(stage, NO_STAGE);
+            CompletionStage<byte[]> encoded =
+                    stage.thenApply(it -> Objects.requireNonNull(it, NO_EVALUATION).encode());
+            return settle(request, encoded.exceptionally(this::failedEvaluation), answer -> answer);
+        } catch (Throwable error) {
+            return failedEvaluation(error);
+        }
+    }
+
+    /** The native half takes any other code for a fault of the host. */
+    private byte[] failedEvaluation(Throwable error) {
+        if (HostFaultException.isHostFault(error)) {
+            return failed(error);
+        }
+        return failedCall(ErrorCode.EVALUATE_FAILED, error);
+    }
+
+    /** A client must not see the stack trace, and the node has no failure to remember. */
+    private static byte[] failedCall(ErrorCode code, Throwable wrapper) {
+        Throwable error = Callbacks.unwrap(wrapper);
+        String message;
+        try {
+            message = Objects.requireNonNull(error.toString());
+        } catch (RuntimeException broken) {
+            // The methods of the exception are code of the program, too.
+            message = error.getClass().getName();
+        }
+        return new ValueWriter(null).writeFailure(code, message).finish();
     }
 
     private byte[] prepare(long request) throws Exception {

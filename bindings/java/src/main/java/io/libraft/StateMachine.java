@@ -8,7 +8,8 @@ import java.util.concurrent.CompletionStage;
 /**
  * The replicated state of a group. This kind of state machine keeps it in memory, and rebuilds it
  * from a snapshot and the log at every start. {@link ConcurrentStateMachine} and {@link
- * OnDiskStateMachine} are the other kinds.
+ * OnDiskStateMachine} are the other kinds. Any kind may also be an {@link EvaluatingStateMachine},
+ * a {@link WakingStateMachine}, or both.
  *
  * <p><b>Threads.</b> The library calls from its own threads, one call at a time, in order. A
  * callback may block; only its own group waits. If a callback makes a blocking call of libraft,
@@ -25,8 +26,8 @@ import java.util.concurrent.CompletionStage;
  * and so does {@link Node#close} if no call has. The exception is the cause of the reported error,
  * and its stack trace is in the message. A stage that fails is an asynchronous failure, which bars
  * the id of an on-disk state machine until the process ends: see {@code
- * docs/concepts/callbacks.md}. Only a failed save or query does not stop the group: it fails that
- * snapshot or that query.
+ * docs/concepts/callbacks.md}. Only a failed save, query or {@code evaluate} does not stop the
+ * group: it fails that snapshot, that query or a request.
  */
 public interface StateMachine {
 
@@ -127,9 +128,10 @@ public interface StateMachine {
     }
 
     /**
-     * Whether {@code apply} takes only microseconds and never blocks. It then runs on an event
-     * loop, which saves two wake-ups of threads. If it blocks there, it delays heartbeats. Other
-     * groups may apply at the same time. The library asks this once, when the group is started.
+     * Whether {@code apply}, and {@code evaluate} if there is one, take only microseconds and never
+     * block. They then run on an event loop, which saves two wake-ups of threads. If they block
+     * there, they delay heartbeats. Other groups may apply at the same time. The library asks this
+     * once, when the group is started.
      *
      * @return false by default
      */

@@ -46,8 +46,7 @@ final class ValueWriter {
         } else if (value instanceof Duration duration) {
             writeMillis(millis(duration));
         } else if (value instanceof Object[] items) {
-            tag(ValueTag.LIST).putInt(items.length);
-            writeAll(items);
+            beginList(items.length).writeAll(items);
         } else if (value instanceof Collection<?> items) {
             write(items.toArray());
         } else if (value instanceof Map<?, ?> options) {
@@ -59,10 +58,16 @@ final class ValueWriter {
         return this;
     }
 
-    /** The results of {@code apply}: like {@link #write}, but quicker. */
+    /** The items follow. */
+    ValueWriter beginList(int count) {
+        tag(ValueTag.LIST).putInt(count);
+        return this;
+    }
+
+    /** The results of {@code apply} or {@code evaluate}: like {@link #write}, but quicker. */
     ValueWriter writeResults(Object[] results) {
         room(16L * results.length);
-        tag(ValueTag.LIST).putInt(results.length);
+        beginList(results.length);
         for (Object result : results) {
             if (result instanceof byte[] bytes) {
                 writeBytes(ValueTag.BYTES, bytes);
