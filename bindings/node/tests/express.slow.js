@@ -40,6 +40,7 @@ test('a request counts once, also through a kill', { timeout: 2 * TIMEOUT_MS }, 
   let server = await start(t, path);
   assert.equal(await server.add(-1, 'refused'), '409 visits would be negative');
   assert.deepEqual([await server.add(5, 'a'), await server.add(5, 'a')], ['200 5', '200 5']);
+  assert.match(await server.add(6, 'a'), /^422 /);
   assert.equal(await server.add(1, ''), '400 Bad Request');
 
   const keys = Array.from({ length: 50 }, (_, number) => `key-${number}`);

@@ -35,7 +35,7 @@ app.get('/counters/:name', async (request, response) => {
 
 app.use((error, request, response, next) => {
   const mayRepeat = error.retriable || error.outcome === 'unknown';
-  const statuses = { INVALID_ARGUMENT: 400, ALREADY_APPLIED: 410 };
+  const statuses = { INVALID_ARGUMENT: 400, ALREADY_APPLIED: 410, IDEMPOTENCY_CONFLICT: 422 };
   const status = error instanceof CommandError ? 409 : (statuses[error.code] ?? error.status);
   response.status(status ?? (mayRepeat ? 503 : 500)).type('text').send(error.message);
 });

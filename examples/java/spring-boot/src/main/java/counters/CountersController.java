@@ -44,6 +44,7 @@ record CountersController(Group group) {
                     case INVALID_ARGUMENT -> 400;
                     case ENTRY_REFUSED -> 409;
                     case ALREADY_APPLIED -> 410;
+                    case IDEMPOTENCY_CONFLICT -> 422;
                     default -> mayRepeat ? 503 : 500;
                 };
         return ResponseEntity.status(status).contentType(TEXT_PLAIN).body(error.message());
