@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 import { bridge } from './bridge';
-import { describeCause, invalidArgument, kindOf } from './error';
+import { describeBriefly, describeCause, invalidArgument, kindOf } from './error';
 
 /** A value, or a promise of it. */
 export type Awaitable<T> = T | PromiseLike<T>;
@@ -21,7 +21,7 @@ export function respond<T>(
   request: number,
   callback: () => Awaitable<T>,
   answer: (result: T) => void = () => bridge.answer(request),
-  describe = describeCause,
+  failed = fail,
 ): Promise<void> | void {
   let hasReturned = false;
   try {
@@ -29,9 +29,9 @@ export function respond<T>(
     hasReturned = true;
     if (!isPromise(result)) return answer(result);
     const answered = Promise.resolve(result).then(answer);
-    return answered.catch((error: unknown) => fail(request, error, false, describe));
+    return answered.catch((error: unknown) => failed(request, error, false));
   } catch (error) {
-    fail(request, error, !hasReturned, describe);
+    failed(request, error, !hasReturned);
   }
 }
 
@@ -54,9 +54,14 @@ export function checkMethods(what: string, object: any, names: readonly string[]
   if (missing) throw invalidArgument(`${what} needs a method ${missing}(): got ${kindOf(object)}`);
 }
 
-function fail(request: number, error: unknown, isSynchronous: boolean, describe = describeCause) {
+/** For a failure that a client sees, and that does not stop the group. */
+export function failBriefly(request: number, error: unknown, isSynchronous: boolean): void {
+  bridge.fail(request, describeBriefly(error), isSynchronous, false);
+}
+
+function fail(request: number, error: unknown, isSynchronous: boolean): void {
   const isFull = FULL.includes((error as NodeJS.ErrnoException | undefined)?.code);
-  bridge.fail(request, describe(error), isSynchronous, isFull);
+  bridge.fail(request, describeCause(error), isSynchronous, isFull);
 }
 
 function isPromise<T>(value: Awaitable<T>): value is PromiseLike<T> {

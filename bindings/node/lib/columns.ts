@@ -3,7 +3,8 @@
  * half and JavaScript. See `src/columns.rs`.
  */
 
-import { jsonOf } from './json';
+import type { Batch } from './evaluation';
+import { jsonOf, withJson } from './json';
 import type { Rows } from './native';
 
 /**
@@ -38,7 +39,7 @@ export class Columns implements EntryBatch {
   readonly #dataAt: number;
 
   constructor([count, data]: Rows) {
-    const offsetsAt = count * 16;
+    const offsetsAt = count * 24;
     const callsAt = offsetsAt + (count + 1) * 4;
     this.count = count;
     this.indexes = new BigUint64Array(data, 0, count);
@@ -46,7 +47,7 @@ export class Columns implements EntryBatch {
     this.offsets = new Uint32Array(data, offsetsAt, count + 1);
     this.machineVersions = new Uint32Array(data, callsAt, count);
     this.#block = data;
-    this.#dataAt = callsAt + count * 4;
+    this.#dataAt = callsAt + count * 5;
     this.data = Buffer.from(data, this.#dataAt);
   }
 
@@ -58,6 +59,29 @@ export class Columns implements EntryBatch {
   bytes(position: number): Buffer {
     const start = this.offsets[position]!;
     return Buffer.from(this.#block, this.#dataAt + start, this.offsets[position + 1]! - start);
+  }
+
+  entries(): Entry[] {
+    const timesMs = new Float64Array(this.#block, this.count * 16, this.count);
+    const effects = new Uint8Array(this.#block, this.#dataAt - this.count, this.count);
+    const entries: Entry[] = new Array(this.count);
+    for (let i = 0; i < this.count; i++) {
+      entries[i] = new Entry(this, i, timesMs[i]!, effects[i] === 1);
+    }
+    return entries;
+  }
+
+  /** Each row is a request, and has the numbers of the batch. */
+  batch(): Batch {
+    const requests: Buffer[] = new Array(this.count);
+    for (let i = 0; i < this.count; i++) requests[i] = this.bytes(i);
+    return withJson({
+      index: this.indexes[0]!,
+      term: this.terms[0]!,
+      machineVersion: this.machineVersions[0]!,
+      timeMs: new Float64Array(this.#block, this.count * 16, 1)[0]!,
+      requests,
+    });
   }
 }
 
@@ -71,9 +95,11 @@ export class Entry {
   /** The term in which the entry was proposed. */
   declare readonly term: bigint;
   /**
-   * The bytes that were proposed. You may keep them. But this is a view of the bytes of all entries
-   * of this `apply`: it keeps all of them in memory, and `postMessage` copies all of them. To keep
-   * or send a small part, copy it.
+   * The bytes that were proposed, or the effect. Only the entry that `wakeAt` has asked for has
+   * none.
+   *
+   * You may keep them. But this is a view of the bytes of all entries of this `apply`: it keeps all
+   * of them in memory, and `postMessage` copies all of them. To keep or send a small part, copy it.
    */
   declare readonly data: Buffer;
   /**
@@ -81,13 +107,27 @@ export class Entry {
    * options of the group.
    */
   declare readonly machineVersion: number;
+  /**
+   * The leader's clock when it made the entry, in milliseconds since the Unix epoch: the same on
+   * all members, and at each replay. It goes back if that clock does, or if the next leader's is
+   * behind. It is 0 below feature level 3.
+   */
+  declare readonly timeMs: number;
+  /**
+   * Whether `data` is an effect of `evaluate`, and not a command.
+   *
+   * @experimental
+   */
+  declare readonly isEffect: boolean;
 
   /** @internal */
-  constructor(columns: Columns, position: number) {
+  constructor(columns: Columns, position: number, timeMs: number, isEffect: boolean) {
     this.index = columns.indexes[position]!;
     this.term = columns.terms[position]!;
     this.data = columns.bytes(position);
     this.machineVersion = columns.machineVersions[position]!;
+    this.timeMs = timeMs;
+    this.isEffect = isEffect;
   }
 
   /** What `JSON.stringify` writes. `data` is written like any other `Buffer`. */
@@ -102,7 +142,7 @@ export class Completion {
   declare readonly index: bigint;
   /** The term in which the entry was proposed. */
   declare readonly term: bigint;
-  /** What `apply` returned for the entry. */
+  /** What `apply` returned for the entry, or `evaluate` for the request. */
   declare readonly result: Buffer;
 
   /** @internal */

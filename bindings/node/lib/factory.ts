@@ -59,7 +59,7 @@ export function hostFactory(factory: GroupFactory): number {
         const hasOptions = result?.machine && !result.apply;
         const { machine, options }: MachineWithOptions = hasOptions ? result : { machine: result };
         const all = toArgument({ groupId: group.groupId, ...options });
-        bridge.started(request, all, ...hostMachine(machine));
+        bridge.started(request, all, hostMachine(machine));
       };
       return respond(request, () => factory.start(group), start);
     },

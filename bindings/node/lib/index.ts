@@ -14,6 +14,7 @@ import './native';
 
 import { call } from './call';
 
+export { Alarm, type WakingStateMachine } from './alarm';
 export type { AnyLease, Bytes, Id, InitialMember, InitialMembers } from './argument';
 export type { KeyRange, QueryPosition, Relation } from './argument';
 export type { CallOptions } from './call';
@@ -22,6 +23,8 @@ export { Client } from './client';
 export { Completion, Entry, type EntryBatch } from './columns';
 export { DirectoryStorage } from './directory';
 export { LibraftError } from './error';
+export { HostFaultError, type Batch, type Evaluation } from './evaluation';
+export type { EvaluatingStateMachine } from './evaluation';
 export type { GroupFactory, MachineWithOptions } from './factory';
 export * from './generated';
 export { Group } from './group';

@@ -1,10 +1,12 @@
 /** Calls the callbacks of a state machine when the native half requests it. */
 
+import { Alarm } from './alarm';
 import { toArgument } from './argument';
 import { addHost, bridge, wake, type Host } from './bridge';
-import { checkMethods, notify, respond } from './callback';
-import { Columns, Entry } from './columns';
-import { describeBriefly, invalidArgument } from './error';
+import { checkMethods, failBriefly, notify, respond } from './callback';
+import { Columns } from './columns';
+import { describeCause, invalidArgument, kindOf } from './error';
+import { isHostFault, resultsOf, type EvaluatingStateMachine, type Evaluation } from './evaluation';
 import type { OnDiskStateMachine, StateMachine } from './machine';
 import type { HostedMachine, Rows } from './native';
 import { flatten } from './results';
@@ -17,6 +19,12 @@ const KINDS = {
   'on-disk': { needed: ['open', 'sync', 'prepareSnapshot'], unused: [] },
 } as const;
 
+/** Marks the state machine of a replicated object, whose calls differ in their time and seed. */
+export const IS_OBJECT = Symbol('replicated object');
+
+/** Has all callbacks. */
+type AnyMachine = OnDiskStateMachine & EvaluatingStateMachine & { alarm?: unknown };
+
 /** Checks a state machine, and registers it. Pass the result to the native half. */
 export function hostMachine(given: StateMachine): HostedMachine {
   const kind = given?.kind ?? 'in-memory';
@@ -24,23 +32,41 @@ export function hostMachine(given: StateMachine): HostedMachine {
     const kinds = Object.keys(KINDS).join(', ');
     throw invalidArgument(`the kind of a state machine must be one of ${kinds}, not '${kind}'`);
   }
-  // This kind has all callbacks.
-  const machine = given as OnDiskStateMachine;
+  const machine = given as AnyMachine;
   const what = `a state machine of kind '${kind}'`;
   checkMethods(what, machine, ['apply', 'saveSnapshot', 'restoreSnapshot', ...KINDS[kind].needed]);
   const unused = KINDS[kind].unused.find((name) => machine[name] !== undefined);
   if (unused) throw invalidArgument(`${unused}() of ${what} is never called: is its kind correct?`);
-  return [addHost(new MachineHost(machine)), kind, Boolean(machine.concurrentQueries)];
+  const evaluatesFrom = evaluatesFromOf(machine);
+  const alarm = machine.alarm instanceof Alarm ? machine.alarm.external : undefined;
+  const hasConcurrentQueries = Boolean(machine.concurrentQueries);
+  const host = addHost(new MachineHost(machine));
+  return [host, kind, hasConcurrentQueries, evaluatesFrom, alarm, IS_OBJECT in machine];
+}
+
+function evaluatesFromOf(machine: AnyMachine): number | undefined {
+  const version = machine.evaluatesFrom ?? undefined;
+  if (version === undefined) return undefined;
+  if (!Number.isInteger(version) || version < 0 || version >= 2 ** 32) {
+    throw invalidArgument(`evaluatesFrom must be a machineVersion, not ${kindOf(version)}`);
+  }
+  checkMethods('a state machine with evaluatesFrom', machine, ['evaluate']);
+  return version;
+}
+
+function failEvaluation(request: number, error: unknown, isSynchronous: boolean): void {
+  if (isHostFault(error)) bridge.failHost(request, describeCause(error));
+  else failBriefly(request, error, isSynchronous);
 }
 
 class MachineHost implements Host {
-  readonly #machine: OnDiskStateMachine;
+  readonly #machine: AnyMachine;
   /** The prepared snapshots, by the requests that made them. */
   readonly #views = new Map<number, unknown>();
   readonly #streams = new Set<Reader | Writer>();
   #isStopped = false;
 
-  constructor(machine: OnDiskStateMachine) {
+  constructor(machine: AnyMachine) {
     this.#machine = machine;
   }
 
@@ -59,6 +85,8 @@ class MachineHost implements Host {
     switch (method) {
       case 'apply':
         return this.#apply(request, new Columns(args as Rows));
+      case 'evaluate':
+        return this.#evaluate(request, new Columns(args as Rows));
       case 'query':
         return this.#query(request, args[0]);
       case 'open':
@@ -90,8 +118,7 @@ class MachineHost implements Host {
   }
 
   #apply(request: number, columns: Columns): Promise<void> | void {
-    const entries: Entry[] = new Array(columns.count);
-    for (let i = 0; i < columns.count; i++) entries[i] = new Entry(columns, i);
+    const entries = columns.entries();
     const answer = (results: unknown): void => {
       const { data, offsets, refused } = flatten(results, columns.count);
       bridge.applied(request, data, offsets, refused);
@@ -99,11 +126,19 @@ class MachineHost implements Host {
     return respond(request, () => this.#machine.apply(entries, columns), answer);
   }
 
+  #evaluate(request: number, columns: Columns): Promise<void> | void {
+    const answer = (evaluation: Evaluation): void => {
+      const { data, offsets, refused } = resultsOf(evaluation);
+      bridge.evaluated(request, data, offsets, refused, toArgument(evaluation.effect ?? ''));
+    };
+    return respond(request, () => this.#machine.evaluate(columns.batch()), answer, failEvaluation);
+  }
+
   /** An answer without a value means that there is no such callback. */
   #query(request: number, data: Buffer): Promise<void> | void {
     if (typeof this.#machine.query !== 'function') return bridge.answer(request);
     const answer = (result: unknown): void => bridge.answer(request, toArgument(result ?? ''));
-    return respond(request, () => this.#machine.query?.(data), answer, describeBriefly);
+    return respond(request, () => this.#machine.query?.(data), answer, failBriefly);
   }
 
   #prepare(request: number): Promise<void> | void {

@@ -1,9 +1,11 @@
 /** State machines, which programs supply. */
 
 import type { Readable, Writable } from 'node:stream';
+import type { WakingStateMachine } from './alarm';
 import type { Id } from './argument';
 import type { Awaitable } from './callback';
 import type { Entry, EntryBatch } from './columns';
+import type { EvaluatingStateMachine } from './evaluation';
 import type { Result, Results } from './results';
 
 /** The stream to which `saveSnapshot` writes the state. */
@@ -199,8 +201,16 @@ export interface OnDiskStateMachine<Prepared = unknown>
  * stream fails. After a failed `open`, `apply`, `sync` or `restoreSnapshot`, the object gets no
  * further work. If that was a rejected promise or an invalid result, work may still be running. The
  * id of an on-disk group is then *barred*: it starts again only in a new process.
+ *
+ * Any kind may also be an {@link EvaluatingStateMachine}, a {@link WakingStateMachine}, or both.
  */
-export type StateMachine<Prepared = any> =
+export type StateMachine<Prepared = any> = AnyKind<Prepared> & MayEvaluate & MayWake;
+
+type AnyKind<Prepared> =
   | InMemoryStateMachine
   | ConcurrentStateMachine<Prepared>
   | OnDiskStateMachine<Prepared>;
+
+// As optional members of `Base`, `evaluate` and `alarm` would clash with a program's own.
+type MayEvaluate = EvaluatingStateMachine | { readonly evaluatesFrom?: undefined };
+type MayWake = WakingStateMachine | {};

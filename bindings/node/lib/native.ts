@@ -56,15 +56,26 @@ export interface Bridge {
     limits: Limits,
   ): Canceller;
   readIndex(call: number, group: External, limits: Limits): Canceller;
-  startGroup(node: Argument, options: Argument, ...machine: HostedMachine): Settled;
+  startGroup(node: Argument, options: Argument, machine: HostedMachine): Settled;
   startCatalog(node: Argument, options: Argument, host: number): Settled;
   storage(host: number): External;
+  alarm(): External;
+  wakeAt(alarm: External, timeMs: Argument): Settled;
+  alarmTimeMs(alarm: External): number | null;
   step(call: number, request: number, bytes: Uint8Array, folder?: string): void;
 
   answer(request: number, value?: Argument): void;
   applied(request: number, data: Uint8Array, offsets: Uint32Array, refused: number[]): void;
-  started(request: number, options: Argument, ...machine: HostedMachine): void;
+  evaluated(
+    request: number,
+    data: Uint8Array,
+    offsets: Uint32Array,
+    refused: number[],
+    effect: Argument,
+  ): void;
+  started(request: number, options: Argument, machine: HostedMachine): void;
   fail(request: number, message: string, isSynchronous: boolean, isFull: boolean): void;
+  failHost(request: number, message: string): void;
   destroyed(guard: number): void;
 }
 
@@ -72,4 +83,11 @@ export interface Bridge {
 export const Bridge: new (wake: () => void) => Bridge = require('./binding.js').Bridge;
 
 /** What the native half needs to know of a state machine. */
-export type HostedMachine = [host: number, kind: string, hasConcurrentQueries: boolean];
+export type HostedMachine = [
+  host: number,
+  kind: string,
+  hasConcurrentQueries: boolean,
+  evaluatesFrom: number | undefined,
+  alarm: External | undefined,
+  isObject: boolean,
+];

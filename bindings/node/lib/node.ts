@@ -36,7 +36,7 @@ export class Node extends NodeCalls implements AsyncDisposable {
    * has yet to delete an earlier group with this id; `OPEN_FAILED` if the id is barred.
    */
   startGroup(options: GroupOptions, machine: StateMachine): Group {
-    return unwrap(bridge.startGroup(this.external, toArgument(options), ...hostMachine(machine)));
+    return unwrap(bridge.startGroup(this.external, toArgument(options), hostMachine(machine)));
   }
 
   /**

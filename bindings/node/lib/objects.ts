@@ -6,6 +6,7 @@ import { invalidArgument } from './error';
 import { nodeOptionNames } from './generated/options';
 import { Client, Group, LibraftError, Node, Refusal, type StoreOptions } from './index';
 import type { Bytes, CallOptions, Entry, Id, SnapshotReader, SnapshotWriter } from './index';
+import { IS_OBJECT } from './machine-host';
 import { checkClass, fromJson, load, save, toJson } from './plain';
 
 /** A class that names its methods in static fields. Those of its base classes count too. */
@@ -27,7 +28,10 @@ export interface Method<Args extends unknown[], Value> {
    * errors of `propose` or `query`.
    */
   (...args: Args): Promise<Value>;
-  /** The same method with limits, or a key with which any process may repeat a command. */
+  /**
+   * The same method with limits, or a key with which any process may repeat a command. That key
+   * with another method or other arguments is `IDEMPOTENCY_CONFLICT`.
+   */
   options(options: MethodOptions): Method<Args, Value>;
   /** Yields the result of a query, and then each one that differs. It may skip some. */
   watch(...args: Args): AsyncIterableIterator<Value>;
@@ -235,6 +239,8 @@ export class ObjectStateMachine {
    * a snapshot lacks, such as a compiled `#private` field, fails at its first use.
    */
   readonly object: any;
+  /** @internal */
+  readonly [IS_OBJECT] = true;
   readonly #marks: Map<string, Mark>;
   /** The default snapshot of the new object, unless the class has its own. */
   readonly #initial: { names: string[]; lines: string[] } | undefined;

@@ -1,4 +1,4 @@
-/** Puts the results of `apply` into one block of memory for the native half. */
+/** Puts the results of `apply` or `evaluate` into one block of memory for the native half. */
 
 import { invalidArgument, kindOf } from './error';
 
@@ -6,11 +6,11 @@ import { invalidArgument, kindOf } from './error';
 export type Result = Uint8Array | string | undefined;
 
 /**
- * The result of an entry that `apply` does not accept. Return it; do not throw it. The caller gets
- * the code `ENTRY_REFUSED`, and the group continues.
+ * The result of an entry that `apply` does not accept, or of such a request in `evaluate`. Return
+ * it; do not throw it. The caller gets the code `ENTRY_REFUSED`, and the group continues.
  *
- * Like any result, it must be the same on all members. It undoes nothing, so check a command before
- * you change the state.
+ * Like any result of `apply`, it must be the same on all members. It undoes nothing, so check a
+ * command before you change the state.
  */
 export class Refusal {
   // Without a private member, TypeScript would take any `Error` for a refusal.
@@ -40,11 +40,11 @@ export type FlatAnswer = FlatResults & { refused: number[] };
 const NO_BYTES = new Uint8Array(0);
 
 /** @internal Throws if there is not one result for each of `count` entries. */
-export function flatten(results: unknown, count: number): FlatAnswer {
+export function flatten(results: unknown, count: number, callback = 'apply'): FlatAnswer {
   if (results === undefined || results === null) {
     return { data: NO_BYTES, offsets: new Uint32Array(count + 1), refused: [] };
   }
-  if (Array.isArray(results)) return fromList(results, count);
+  if (Array.isArray(results)) return fromList(results, count, callback);
   const { data, offsets } = results as Partial<FlatResults>;
   if (data instanceof Uint8Array && offsets instanceof Uint32Array) {
     checkOffsets(data, offsets, count);
@@ -55,7 +55,7 @@ export function flatten(results: unknown, count: number): FlatAnswer {
   );
 }
 
-function fromList(given: unknown[], count: number): FlatAnswer {
+function fromList(given: unknown[], count: number, callback: string): FlatAnswer {
   let results = given;
   if (results.length !== count) {
     throw invalidArgument(
@@ -79,8 +79,9 @@ function fromList(given: unknown[], count: number): FlatAnswer {
     if (result instanceof Uint8Array) {
       total += result.length;
     } else if (result !== undefined && result !== null) {
+      const item = callback === 'apply' ? 'entry' : 'request';
       throw invalidArgument(
-        `apply returned ${kindOf(result)} for entry ${i}: return text for it, such as ` +
+        `${callback} returned ${kindOf(result)} for ${item} ${i}: return text for it, such as ` +
           `${typeof result === 'object' ? 'JSON.stringify' : 'String'}(result), or a Uint8Array`,
       );
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use libraft::logging::{LogLevel, LogRecord};
-use libraft::machine::{AnyReply, MachineError};
+use libraft::machine::{Alarm, AnyReply, EntryResult, Evaluation, MachineError, Refusal};
 use libraft::{Canceller, Code, Error, ProposeOptions, Result};
 use libraft_shared::calls::{Node, Runtime, Storage};
 use libraft_shared::{Language, LogQueue, Value};
@@ -15,7 +15,7 @@ use napi::Env;
 use napi::bindgen_prelude::{External, Function, Unknown};
 use napi_derive::napi;
 
-use crate::machine::{JsFactory, JsMachine, machine_error};
+use crate::machine::{HostedMachine, JsFactory, JsMachine, machine_error};
 use crate::mailbox::{CallId, Item, LogNotice, Mailbox};
 use crate::proposer::Proposer;
 use crate::request::{Host, HostId, Request, RequestId, Waiter};
@@ -164,15 +164,8 @@ impl Bridge {
     }
 
     #[napi(catch_unwind)]
-    pub fn start_group(
-        &self,
-        node: Js,
-        options: Js,
-        host: HostId,
-        kind: String,
-        has_concurrent_queries: bool,
-    ) -> Settled {
-        let machine = JsMachine::deferred(self.host(host), &kind, has_concurrent_queries);
+    pub fn start_group(&self, node: Js, options: Js, machine: HostedMachine<'_>) -> Settled {
+        let machine = JsMachine::deferred(self.host(machine.0), machine);
         let start = |node: Node| node.start_group(options.read("options")?, machine);
         settled(node.read("this").and_then(start).map(Value::from))
     }
@@ -187,6 +180,22 @@ impl Bridge {
     #[napi(catch_unwind)]
     pub fn storage(&self, host: HostId) -> External<Value> {
         External::new(Storage { inner: Arc::new(JsStorage(self.host(host))) }.into())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn alarm(&self) -> External<Alarm> {
+        External::new(Alarm::new())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn wake_at(&self, alarm: &External<Alarm>, time_ms: Js) -> Settled {
+        let set = time_ms.read::<Option<u64>>("time_ms").map(|it| alarm.wake_at(it));
+        settled(set.map(|()| Value::Nothing))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn alarm_time_ms(&self, alarm: &External<Alarm>) -> Option<f64> {
+        alarm.time_ms().map(|it| it as f64)
     }
 
     /// Executes a [`Step`] of the stream of a request.
@@ -219,30 +228,30 @@ impl Bridge {
     pub fn applied(&self, request: RequestId, data: &[u8], offsets: &[u32], refused: Vec<u32>) {
         let waiter = self.request(request).map(|request| request.waiter);
         if let Some(Waiter::Reply(AnyReply::Applied(reply))) = waiter {
-            let data = Bytes::copy_from_slice(data);
-            let results = offsets.windows(2).map(|it| data.slice(it[0] as usize..it[1] as usize));
-            let mut results = Vec::from_iter(results.map(Ok));
-            for position in refused {
-                let result = &mut results[position as usize];
-                if let Ok(message) = result {
-                    *result = Err(libraft::machine::Refusal::new(String::from_utf8_lossy(message)));
-                }
-            }
-            reply.send(Ok(results));
+            reply.send(Ok(results(data, offsets, refused)));
+        }
+    }
+
+    #[napi(catch_unwind)]
+    pub fn evaluated(
+        &self,
+        request: RequestId,
+        data: &[u8],
+        offsets: &[u32],
+        refused: Vec<u32>,
+        effect: Js,
+    ) {
+        let waiter = self.request(request).map(|request| request.waiter);
+        if let Some(Waiter::Reply(AnyReply::Evaluated(reply))) = waiter {
+            let effect = effect.read::<Bytes>("effect").map_err(machine_error);
+            reply.send(effect.map(|it| Evaluation::new(results(data, offsets, refused), it)));
         }
     }
 
     /// Answers `start` of a factory.
     #[napi(catch_unwind)]
-    pub fn started(
-        &self,
-        request: RequestId,
-        options: Js,
-        host: HostId,
-        kind: String,
-        has_concurrent_queries: bool,
-    ) {
-        let machine = JsMachine::deferred(self.host(host), &kind, has_concurrent_queries);
+    pub fn started(&self, request: RequestId, options: Js, machine: HostedMachine<'_>) {
+        let machine = JsMachine::deferred(self.host(machine.0), machine);
         if let Some(Request { waiter: Waiter::Start(reply), .. }) = self.request(request) {
             reply.send(options.read("options").map(|it| (it, machine)).map_err(machine_error));
         }
@@ -254,6 +263,14 @@ impl Bridge {
         let error = if is_synchronous { error.synchronous() } else { error };
         if let Some(request) = self.request(request) {
             request.fail(error, if is_full { Code::NoSpace } else { Code::Io });
+        }
+    }
+
+    /// Fails `evaluate` with a fault of the host.
+    #[napi(catch_unwind)]
+    pub fn fail_host(&self, request: RequestId, message: String) {
+        if let Some(request) = self.request(request) {
+            request.fail(MachineError::host_fault(message), Code::Io);
         }
     }
 
@@ -283,6 +300,19 @@ impl Bridge {
     fn unless_refused<T>(&self, call: CallId, result: Result<T>) -> Option<T> {
         result.map_err(|error| self.mailbox.post(Item::Settled(call, Err(error)))).ok()
     }
+}
+
+fn results(data: &[u8], offsets: &[u32], refused: Vec<u32>) -> Vec<EntryResult> {
+    let data = Bytes::copy_from_slice(data);
+    let results = offsets.windows(2).map(|it| data.slice(it[0] as usize..it[1] as usize));
+    let mut results = Vec::from_iter(results.map(Ok));
+    for position in refused {
+        let result = &mut results[position as usize];
+        if let Ok(message) = result {
+            *result = Err(Refusal::new(String::from_utf8_lossy(message)));
+        }
+    }
+    results
 }
 
 fn log_record(record: LogRecord) -> Js {

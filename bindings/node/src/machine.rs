@@ -4,32 +4,45 @@
 use std::sync::Arc;
 
 use libraft::catalog::{CatalogGroup, DeferredFactory};
-use libraft::machine::{AnyReply, Argument, MachineError, MachineKind, Reply, Request};
 use libraft::machine::{
-    QueryHandler, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
+    Alarm, QueryHandler, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
 };
+use libraft::machine::{AnyReply, Argument, MachineError, MachineKind, Reply, Request};
 use libraft::{Bytes, Error, GroupOptions, Machine};
-use libraft_shared::{Language, Value};
+use libraft_shared::{Language, Value, objects};
+use napi::bindgen_prelude::External;
 
 use crate::mailbox::Arguments;
-use crate::request::{Host, Waiter};
+use crate::request::{Host, HostId, Waiter};
 use crate::stream;
+
+/// `HostedMachine` of `lib/native.ts`, which `lib/machine-host.ts` has checked.
+pub type HostedMachine<'a> = (HostId, String, bool, Option<u32>, Option<&'a External<Alarm>>, bool);
 
 pub struct JsMachine {
     host: Arc<Host>,
     kind: MachineKind,
     has_concurrent_queries: bool,
+    evaluates_from: Option<u64>,
+    alarm: Option<Alarm>,
 }
 
 impl JsMachine {
-    /// `lib/machine-host.ts` has checked `kind`.
-    pub fn deferred(host: Arc<Host>, kind: &str, has_concurrent_queries: bool) -> Machine {
-        let kind = match kind {
+    pub fn deferred(host: Arc<Host>, hosted: HostedMachine<'_>) -> Machine {
+        let (_, kind, has_concurrent_queries, evaluates_from, alarm, is_object) = hosted;
+        let kind = match kind.as_str() {
             "concurrent" => MachineKind::Concurrent,
             "on-disk" => MachineKind::OnDisk,
             _ => MachineKind::InMemory,
         };
-        Machine::deferred(JsMachine { host, kind, has_concurrent_queries })
+        let machine = Machine::deferred(JsMachine {
+            host,
+            kind,
+            has_concurrent_queries,
+            evaluates_from: evaluates_from.map(u64::from),
+            alarm: alarm.map(|it| Alarm::clone(it)),
+        });
+        if is_object { machine.with_call_identity(objects::call_identity) } else { machine }
     }
 }
 
@@ -48,10 +61,21 @@ impl RequestHandler for JsMachine {
         self.has_concurrent_queries.then(|| QueryHandler::deferred(post))
     }
 
+    fn evaluates_from(&self) -> Option<u64> {
+        self.evaluates_from
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.alarm.clone()
+    }
+
     fn handle(&mut self, request: Request) {
         match request.into_parts() {
             (_, Argument::Entries(entries), reply) => {
                 self.host.post("apply", Arguments::Entries(entries), Waiter::Reply(reply));
+            }
+            (_, Argument::Batch(batch), reply) => {
+                self.host.post("evaluate", Arguments::Batch(batch), Waiter::Reply(reply));
             }
             (_, Argument::Writer(writer), AnyReply::Done(reply)) => {
                 stream::save(&self.host, writer, Value::Nothing, reply);

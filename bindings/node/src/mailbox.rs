@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use libraft::internals::lock::Mutex;
-use libraft::machine::{AppliedEntry, StateGuard};
+use libraft::machine::{AppliedEntry, Batch, StateGuard};
 use libraft::{Completion, Result};
 use libraft_shared::{Output, Queue, Requests, Value, Wake};
 use napi::Env;
@@ -31,6 +31,7 @@ pub enum Item {
 /// What a callback gets.
 pub enum Arguments {
     Entries(Vec<AppliedEntry>),
+    Batch(Batch),
     Values(Vec<Value>),
 }
 
@@ -139,6 +140,10 @@ impl Mailbox {
                 let arguments = match arguments {
                     Arguments::Entries(all) => {
                         pack(env, all.iter().map(Row::of_entry))?.into_unknown(env)?
+                    }
+                    Arguments::Batch(batch) => {
+                        let rows = batch.requests.iter().map(|it| Row::of_request(&batch, it));
+                        pack(env, rows)?.into_unknown(env)?
                     }
                     Arguments::Values(all) => Js(Value::List(all)).into_unknown(env)?,
                 };

@@ -59,7 +59,7 @@ pub enum Waiter {
 }
 
 impl Request {
-    /// `apply` and a factory's `start` have answers of their own.
+    /// `apply`, `evaluate` and a factory's `start` have answers of their own.
     pub fn answer(self, value: Js) {
         match self.waiter {
             Waiter::Reply(AnyReply::Opened(reply)) => {
@@ -77,7 +77,8 @@ impl Request {
             Waiter::Storage(sender) => {
                 let _ = sender.send(Ok(value));
             }
-            Waiter::Reply(AnyReply::Applied(_)) | Waiter::Start(_) | Waiter::None => (),
+            Waiter::Reply(AnyReply::Applied(_) | AnyReply::Evaluated(_)) => (),
+            Waiter::Start(_) | Waiter::None => (),
         }
     }
 

@@ -19,7 +19,7 @@ test('an entry knows its index, its term and its bytes, also long after apply', 
   assert.deepEqual(kept.map(({ index }) => index), done.map(({ index }) => index));
   assert.deepEqual(kept.map(({ data }) => data.toString()), ['a', 'bc', 'def']);
   assert.ok(kept.every(({ term }) => term === done[0].term));
-  assert.match(inspect(kept[0]), /index: 3n, term: 2n, data: <Buffer 61>/);
+  assert.match(inspect(kept[0]), /index: 3n,\s+term: 2n,\s+data: <Buffer 61>/);
   assert.equal(done[0].result.length, 0);
 });
 

@@ -87,6 +87,7 @@ for (const open of [member, client]) {
     await shop.addItem('plum');
     const keyed = shop.addItem.options({ idempotencyKey: 'order-1', timeoutMs: 60_000 });
     assert.deepEqual([await keyed('pear', 2), await keyed('pear', 2)], [2, 2]);
+    await assert.rejects(keyed('pear', 3), { code: 'IDEMPOTENCY_CONFLICT' });
     assert.equal((await counts.next()).value, 2);
     const waiting = counts.next();
     await counts.return();

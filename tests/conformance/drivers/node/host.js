@@ -58,6 +58,7 @@ class Host {
       machine: request.text('machine'),
       style: request.get('style'),
       folder: request.hexText('state'),
+      evaluatesFrom: request.number('evaluates_from'),
     });
     machine.fail = request.get('fail') ?? 'none';
     const options = {
@@ -73,6 +74,8 @@ class Host {
       snapshotTransferTimeoutMs: request.number('snapshot_transfer_timeout_ms'),
       snapshotRestoreTimeoutMs: request.number('snapshot_restore_timeout_ms'),
       stateComparisonIntervalMs: request.number('state_comparison_interval_ms'),
+      machineVersion: request.number('machine_version'),
+      evaluateTimeoutMs: request.number('evaluate_timeout_ms'),
     };
     const group = node.startGroup(options, machine);
     this.#started.set(keyOf(request), { group, machine, events: undefined });
@@ -165,6 +168,10 @@ class Host {
 
   async take_snapshot(request) {
     return [['index', await this.#group(request).group.takeSnapshot(request.callOptions())]];
+  }
+
+  wake_at(request) {
+    this.#group(request).group.wakeAt(request.number('time_ms'));
   }
 
   async events(request) {

@@ -3,10 +3,11 @@
 // The ledger as a libraft state machine. It supports every kind and style, and fails on the
 // suite's request.
 
+const { randomInt } = require('node:crypto');
 const { open, readFile, rename, writeFile } = require('node:fs/promises');
 const { join } = require('node:path');
 const { setImmediate: nextTurn, setTimeout: sleep } = require('node:timers/promises');
-const { Refusal } = require('../../../../bindings/node');
+const { Alarm, HostFaultError, Refusal } = require('../../../../bindings/node');
 const { Ledger } = require('./ledger.js');
 
 /** The length of a state's header, which contains a hash of all entries. */
@@ -23,6 +24,7 @@ class LedgerMachine {
   static destroyed = 0;
 
   ledger = new Ledger();
+  alarm = new Alarm();
   blockMs = 0;
   fail = 'none';
   /** The callback that does not answer, and the calls that wait to be released. */
@@ -34,7 +36,8 @@ class LedgerMachine {
   #folder;
 
   /** The library receives the callbacks of this kind of state machine. */
-  constructor({ machine, style, folder }) {
+  constructor({ machine, style, folder, evaluatesFrom }) {
+    this.evaluatesFrom = evaluatesFrom;
     this.kind = KINDS[machine];
     this.#asynchronous = style === 'async';
     this.#folder = folder;
@@ -76,13 +79,47 @@ class LedgerMachine {
 
   #applyNow(entries) {
     this.#behave('apply');
-    const results = entries.map(({ index, data }) => {
+    const results = entries.map(({ index, data, timeMs, isEffect }) => {
       const result = this.ledger.apply(index, data);
-      return data.toString('latin1', 0, 1) === '!' ? new Refusal(data.toString('utf8', 1)) : result;
+      const verb = data.toString('latin1', 0, 1);
+      if (verb === 'w') {
+        this.ledger.items.set('time', Buffer.from(String(timeMs)));
+        this.ledger.items.set('effect', Buffer.from(isEffect ? '1' : '0'));
+        this.alarm.wakeAt(timeMs + 50);
+      }
+      return verb === '!' ? new Refusal(data.toString('utf8', 1)) : result;
     });
     if (this.fail === 'results') results.pop();
     if (this.fail === 'result_type') results[0] = 5;
     return results;
+  }
+
+  evaluate(batch) {
+    if (this.#asynchronous || this.pend === 'evaluate') return this.#evaluateLater(batch);
+    return this.#evaluateNow(batch);
+  }
+
+  async #evaluateLater(batch) {
+    await nextTurn();
+    await this.#released('evaluate');
+    return this.#evaluateNow(batch);
+  }
+
+  #evaluateNow({ index, term, machineVersion, timeMs, requests }) {
+    this.#behave('evaluate');
+    if (this.fail === 'host') throw new HostFaultError('planned failure of host');
+    const results = [];
+    for (const request of requests) {
+      const verb = request.toString('latin1', 0, 1);
+      if (verb === 'x') throw new Error(request.toString('utf8', 1));
+      if (verb !== '!') {
+        const token = [index, term, machineVersion, timeMs, randomInt(2 ** 48 - 1)].join(':');
+        results.push(token);
+        return { results, effect: Buffer.concat([request, Buffer.from(token)]) };
+      }
+      results.push(new Refusal(request.toString('utf8', 1)));
+    }
+    return { results };
   }
 
   async query(key) {
