@@ -30,6 +30,7 @@ async function runClient(shop) {
   const values = [2n ** 64n + 1n, -(2n ** 53n), 0.5, 1e20, 'é\u{1f600}', null, { aB: [true] }];
   assert.deepEqual(await shop.echo(values), values);
   assert.equal(await shop.addItem('plum', 1, { dryRun: true }), 1);
+  assert.equal(await shop.addItem.options({ idempotencyKey: 'trial' })('é', 2, { dryRun: true }), 2);
   const counts = shop.countOf.watch('plum');
   const next = async () => (await counts.next()).value;
   assert.deepEqual([await next(), await shop.addItem('plum', 2), await next()], [0, 2, 2]);

@@ -33,6 +33,7 @@ async def run_client(shop):
     values = [2**64 + 1, -(2**53), 0.5, 1e20, "é\U0001f600", None, {"a_b": [True]}]
     assert repr(shop.echo(values)) == repr(values)
     assert shop.add_item(name="plum", dry_run=True) == 1
+    assert shop.add_item.options(idempotency_key="trial")("é", 2, dry_run=True) == 2
     counts = shop.count_of.watch("plum")
     assert [next(counts), shop.add_item("plum", count=2), next(counts)] == [0, 2, 2]
     try:

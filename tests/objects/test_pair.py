@@ -70,6 +70,10 @@ def test_each_command_applies_once_while_members_are_killed(tmp_path, of_members
         assert call("add_item", "fig", "2", "-k", "dry_run=true") == (0, "2")
         for _ in range(2):
             assert call("addItem", "fig", "--idempotency-key", "once") == (0, "1")
+        # The client has used this key, and has written the call in its own way.
+        again = ["--idempotency-key", "trial"]
+        assert call("add_item", "é", "2.0", "-k", "dry_run=true", *again) == (0, "2")
+        assert "already used" in call("add_item", "é", "2", "-k", "dry_run=false", *again)[1]
         assert call("add_item", "fig", "-1") == (1, "raftctl: LookupError: sold out")
         assert call("missing") == (1, 'raftctl: there is no method "missing"')
         assert "do not fit" in call("add_item")[1]
