@@ -36,7 +36,7 @@ example      = $(CC) $(CFLAGS) -std=c23 -Wall -Wextra -pedantic -Werror -Iinclud
     examples/c/server.c -o $(BUILD)/$(1) $(BUILD)/libraft.a -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv sql \
+.PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv cache sql \
         bench bench-instructions bench-compare bench-groups bench-snapshots bench-store bench-languages \
         generate docs docs-pages dist install clean
 
@@ -110,6 +110,9 @@ raftctl: ## the command line tool for operators, target/release/raftctl
 
 kv: lib ## the key-value store in C, target/release/kv
 	@$(call example,kv)
+
+cache: lib ## a cache with expiry and random tokens in C, target/release/cache
+	@$(call example,cache)
 
 sql: lib ## replicated SQL on SQLite, target/release/sql
 	@.ci/setup examples

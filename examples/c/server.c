@@ -1,4 +1,4 @@
-/* The parts of kv and sql that are not about replication. server.h documents the functions. */
+/* The parts of the servers that are not about replication. server.h documents the functions. */
 #define _GNU_SOURCE /* for program_invocation_short_name */
 #include "server.h"
 

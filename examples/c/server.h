@@ -1,6 +1,6 @@
 /*
- * What kv.c and sql.c have in common: the command line, a TCP server for requests of one line, and
- * the reporting of errors. It needs Linux with glibc.
+ * What the servers here have in common: the command line, a TCP server for requests of one line,
+ * and the reporting of errors. It needs Linux with glibc.
  */
 #ifndef SERVER_H
 #define SERVER_H
