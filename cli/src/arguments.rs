@@ -182,7 +182,8 @@ pub enum CliCommand {
     ///
     /// The group's error names the entry. Every member skips it from then on, even after restarts.
     /// Restart the applications afterwards. If a new version of the application can apply the
-    /// entry, install that instead, so that nothing is lost.
+    /// entry, install that instead, so that nothing is lost. The effects of `evaluate` that were
+    /// computed from the entry are lost too: the command first says how many.
     Skip {
         #[command(flatten)]
         group: GroupTarget,

@@ -5,12 +5,13 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use libraft::internals::control::GroupCommand;
-use libraft::{Change, Uuid};
+use libraft::{Change, Code, Uuid};
 use serde_json::Value;
 
 use crate::all_groups;
 use crate::ask::{ask_leader, group_id, members_of, runs_several_groups, submit};
 use crate::catalog::client::CatalogClient;
+use crate::failure::NodeError;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
 use crate::text::{confirm, explain, number, print_table, size, text};
@@ -337,10 +338,26 @@ pub fn transfer(group: &GroupTarget, node: u64) -> CliResult<()> {
     Ok(())
 }
 
+/// A leader of 1.0.0-rc.2 does not know the question, and its group has no effects.
+fn count_effects(via: &Via, group_id: u64, index: u64) -> CliResult<u64> {
+    match ask_leader(via, group_id, GroupCommand::CountEffects(index)) {
+        Err(error) if matches!(error.downcast_ref(), Some(NodeError(it)) if it.code == Code::NewerFormat) => {
+            Ok(0)
+        }
+        answer => Ok(number(&answer?["count"])),
+    }
+}
+
 pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> CliResult<()> {
     let group_id = group_id(group)?;
+    let say = |line: &str| explain(group.target.json, line);
+    let voided = count_effects(&group.target.via, group_id, index)?;
+    if voided > 0 {
+        say(&format!(
+            "Later effects that were computed from entry {index}, and are lost with it: {voided}."
+        ));
+    }
     if !yes {
-        let say = |line: &str| explain(group.target.json, line);
         say(&format!(
             "No member of group {group_id} will ever apply entry {index}: the write that it holds is lost."
         ));

@@ -430,9 +430,12 @@ async fn repeat_keyed(
             if !call.is_unknown() {
                 call.begin_after(router.committed_index(&routed_call).await?);
             }
-            let key = Some(call.key());
-            let make =
-                |left| GroupCall::ProposeWith(ProposalRequest { key, ..request.clone() }, left);
+            let key = call.key();
+            let request = || ProposalRequest { key: Some(key), ..request.clone() };
+            let make = |left| match key.lost_members {
+                0 => GroupCall::ProposeWith(request(), left),
+                count => GroupCall::ProposeAgain(request(), count, left),
+            };
             router.attempt(&routed_call, &make).await
         };
         let error = match attempt.await {

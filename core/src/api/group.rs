@@ -127,7 +127,7 @@ impl Group {
     /// while the group is below feature level 2. Later proposals may then overtake it. If the group
     /// knows the key, the completion is that of the first entry that had it.
     ///
-    /// **Errors**: also `AlreadyApplied`; `QuotaExceeded` if the group holds `idempotency_keys_max`
+    /// **Errors**: also `AlreadyApplied`; `IdempotencyConflict`; `QuotaExceeded` if the group holds `idempotency_keys_max`
     /// keys; `OutcomeLost` if a retry comes after `idempotency_window_ms`.
     pub fn propose_with<'a>(
         &'a self,
@@ -407,6 +407,12 @@ impl Group {
                 ReplicaEvent::SkipEntry { index, completion: Call::One { callback, bytes: 0 } };
             self.command(LoopCommand::Event { key: self.handle.key, event })
         })
+    }
+
+    /// How many effects a skip of the entry at `index` would void by now.
+    pub(super) fn count_effects_after(&self, index: Index) -> Pending<'_, u64> {
+        let key = self.handle.key;
+        Pending::new(move |done| self.node.command(LoopCommand::CountEffects { key, index, done }))
     }
 
     /// Experimental: sets the state machine's alarm, as [`Alarm::wake_at`] does.

@@ -46,8 +46,7 @@ impl KeyedCall {
         if given.is_empty() {
             return Err(Error::rejected(Code::InvalidArgument, "`idempotency_key` is empty"));
         }
-        let id = u128::from_le_bytes(hash_start(given));
-        Ok(call(EntryKey { id, sequence: 0, begun_after: 0, digest: 0 }, None))
+        Ok(call(EntryKey::given(u128::from_le_bytes(hash_start(given))), None))
     }
 
     pub fn is_unknown(&self) -> bool {
@@ -68,6 +67,11 @@ impl KeyedCall {
     /// `may_pass` says so of the errors that have nothing to do with the key.
     pub fn on_failed(&mut self, error: &Error, may_pass: bool, left: Duration) -> Option<Duration> {
         self.is_unknown |= error.outcome == Outcome::Unknown;
+        if let (Code::Unreachable | Code::ApplyFailed, Outcome::Unknown) =
+            (error.code, error.outcome)
+        {
+            self.key.lost_members = self.key.lost_members.saturating_add(1);
+        }
         let is_repeated = match (error.code, error.outcome) {
             (_, Outcome::Applied) | (Code::QuotaExceeded, _) => false,
             (Code::OutcomeLost, Outcome::Unknown) | (Code::NewerFormat, Outcome::Rejected) => true,
@@ -133,7 +137,7 @@ impl Group {
         }
         let identity = self.handle.call_identity.and_then(|identity| identity(data));
         let digest = u64::from_le_bytes(hash_start(identity.as_deref().unwrap_or(data)));
-        EntryKey { digest: digest.max(1), ..key }
+        key.with_digest(digest.max(1))
     }
 
     /// Most calls end with their first attempt, and so need no task.

@@ -125,6 +125,7 @@ mod tests;
 pub use self::core::Replica;
 pub(crate) use self::data::applied_log::AppliedLog;
 pub use self::data::batch_entry::{AnsweredRequest, BatchEntry, RequestAnswer};
+pub(crate) use self::data::committed_log::CommittedLog;
 pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{
     ApplyWork, BATCH_ENTRIES_MAX, Effects, Fetch, MachineWork, SendSnapshot,

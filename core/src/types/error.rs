@@ -299,13 +299,6 @@ impl Error {
         Error { code, outcome, message, leader: None, problem: None }
     }
 
-    /// The end of a request with which two leaders have died.
-    pub(crate) fn lost_leaders() -> Error {
-        let message = "two leaders have died or were cut off while they had this request, so it is \
-                       not sent again: it may be what makes `evaluate` crash";
-        Error::rejected(Code::EvaluateFailed, message)
-    }
-
     /// The refusal of a change by hand in a group of a catalog.
     pub(crate) fn decided_by_catalog(group_id: u64) -> Error {
         let message = format!(

@@ -63,4 +63,18 @@ pub struct EntryKey {
     /// the call computes it, since only that knows the state machine.
     #[serde(skip)]
     pub digest: u64,
+    /// How many members a client has lost with earlier attempts. No entry holds it.
+    #[serde(skip)]
+    pub lost_members: u8,
+}
+
+impl EntryKey {
+    /// The first attempt of a call whose program has given the key.
+    pub fn given(id: u128) -> EntryKey {
+        EntryKey { id, sequence: 0, begun_after: 0, digest: 0, lost_members: 0 }
+    }
+
+    pub fn with_digest(self, digest: u64) -> EntryKey {
+        EntryKey { digest, ..self }
+    }
 }

@@ -152,8 +152,6 @@ fn entries_are_replayed_with_their_machine_versions_and_idempotency_keys() {
         let options = ProposeOptions::new().with_idempotency_key(text);
         group.propose_with(text, options).timeout(TIMEOUT).wait()
     };
-    let is_applied =
-        |result: Result<_, Error>| result.err().is_none_or(|it| it.code == Code::AlreadyApplied);
     let of_version = |machine_version, options| GroupOptions { machine_version, ..options };
     let old = Folder::new();
     let archive = open_archive(&old.node(9));
@@ -166,7 +164,7 @@ fn entries_are_replayed_with_their_machine_versions_and_idempotency_keys() {
     eventually("version 2", || (status(&member.group).machine_version == 2).then_some(()));
     // The log gets these duplicates, and a replay must leave them out.
     for text in ["first", "in the state"] {
-        assert!(is_applied(once(&member.group, text)));
+        assert_eq!(once(&member.group, text).unwrap().result, text);
     }
     once(&member.group, "second").unwrap();
     let last = back_up(&member.group, &archive).unwrap();
@@ -178,7 +176,9 @@ fn entries_are_replayed_with_their_machine_versions_and_idempotency_keys() {
         let machine = Versions(versions.clone()).into();
         let (_node, group) =
             restore(&new, &archive, &format!("1@{index}"), options, machine).unwrap();
-        assert!(["first", "in the state"].iter().all(|text| is_applied(once(&group, text))));
+        for text in ["first", "in the state"] {
+            assert_eq!(once(&group, text).unwrap().result, text);
+        }
         assert_eq!(*versions.lock().unwrap(), replayed);
     }
 }

@@ -55,6 +55,8 @@ fn a_refusal_uses_up_its_key_and_is_the_result_of_every_repetition() {
         assert_eq!((error.code, &*error.message), (Code::EntryRefused, "no 0"));
     }
     assert_eq!(count.load(Ordering::Relaxed), 1);
+    let other = client.propose_with(1, "b", keyed("key")).timeout(TIMEOUT).wait().unwrap_err();
+    assert_eq!(other.code, Code::IdempotencyConflict);
     assert_eq!(propose_keyed(&group, "a", "").unwrap_err().code, Code::InvalidArgument);
 }
 
@@ -92,7 +94,7 @@ fn a_key_expires_after_its_window() {
 }
 
 #[test]
-fn a_group_that_is_restored_from_a_backup_knows_its_keys() {
+fn a_group_that_is_restored_from_a_backup_knows_its_keys_and_their_results() {
     for kind in [MachineKind::InMemory, MachineKind::Concurrent, MachineKind::OnDisk] {
         let folder = Folder::new();
         let behaviour = || Behaviour { kind, ..Behaviour::default() };
@@ -105,8 +107,9 @@ fn a_group_that_is_restored_from_a_backup_knows_its_keys() {
         let node = Node::open(node_options(&folder, 2)).unwrap();
         let options = GroupOptions { restore_from: Some(archive), ..alone(&node, 1) };
         let restored = start(node, options, behaviour());
-        let error = propose_keyed(&restored.group, "a", "before").unwrap_err();
-        assert_eq!((error.code, error.outcome), (Code::AlreadyApplied, Outcome::Applied));
+        assert_eq!(propose_keyed(&restored.group, "a", "before").unwrap().result, "a");
+        let error = propose_keyed(&restored.group, "c", "before").unwrap_err();
+        assert_eq!((error.code, error.outcome), (Code::IdempotencyConflict, Outcome::Rejected));
         propose_keyed(&restored.group, "b", "after").unwrap();
         assert_eq!(restored.probe.texts(), ["a", "b"], "{kind:?}");
     }

@@ -20,6 +20,7 @@ mod control;
 mod damaged_snapshots;
 mod deadlines;
 mod directories;
+mod evaluation;
 mod file_systems;
 mod groups;
 mod hand_offs;

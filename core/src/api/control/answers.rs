@@ -353,7 +353,7 @@ impl RequestContext {
     }
 
     fn log(&self, group: GroupId, command: &GroupCommand) {
-        if !matches!(command, GroupCommand::View) {
+        if !matches!(command, GroupCommand::View | GroupCommand::CountEffects(_)) {
             log_change(&self.origin, group, command);
         }
     }
@@ -367,6 +367,9 @@ impl RequestContext {
                 group.transfer_leadership(to).await.map(|_| ControlAnswer::Done {})
             }
             GroupCommand::Skip(index) => group.skip_entry(index).await.map(entry),
+            GroupCommand::CountEffects(index) => {
+                Ok(ControlAnswer::Effects { count: group.count_effects_after(index).await? })
+            }
         }
     }
 }

@@ -3,11 +3,14 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::history::GroupHistory;
-use super::messages::{GroupCall, GroupLocation, HistoryLocation, ProposalAnswer, encode};
+use super::messages::{
+    GroupCall, GroupLocation, HistoryLocation, ProposalAnswer, ProposalRequest, encode,
+};
 use crate::api::group::Group;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;
@@ -20,6 +23,7 @@ use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::problem::{Problem, ProblemKind};
+use crate::types::proposal::EntryKey;
 use crate::types::status::{GroupStatus, MemberRole};
 
 /// How much of a command is repeated in the log.
@@ -131,6 +135,20 @@ fn location(node: &Arc<NodeHandle>, group_id: GroupId) -> GroupLocation {
     GroupLocation { replica: (!is_removed).then_some((generation, fitness)), ..location }
 }
 
+fn propose(
+    group: &Group,
+    request: &ProposalRequest,
+    timeout: Duration,
+    callback: Callback<Bytes>,
+) -> Result<Cancel> {
+    let write = group.admit_remote_write()?;
+    let proposal = group.propose_for_client(request).timeout(timeout).map(move |done| {
+        drop(write);
+        done.map(ProposalAnswer::encode)
+    });
+    proposal.start(callback).map(|()| Box::new(|| ()) as Cancel)
+}
+
 /// Begins a call whose role has been checked. If it returns an error, it has dropped the callback.
 pub(super) fn call(
     node: &Arc<NodeHandle>,
@@ -164,12 +182,11 @@ pub(super) fn call(
             proposal.start(callback).map(|()| Box::new(|| ()) as Cancel)
         }
         (GroupCall::ProposeWith(request, timeout), _) => {
-            let write = group.admit_remote_write()?;
-            let proposal = group.propose_for_client(&request).timeout(timeout).map(move |done| {
-                drop(write);
-                done.map(ProposalAnswer::encode)
-            });
-            proposal.start(callback).map(|()| Box::new(|| ()) as Cancel)
+            propose(&group, &request, timeout, callback)
+        }
+        (GroupCall::ProposeAgain(mut request, lost_members, timeout), _) => {
+            request.key = request.key.map(|key| EntryKey { lost_members, ..key });
+            propose(&group, &request, timeout, callback)
         }
         (GroupCall::Query(data, timeout), _) => {
             let query = async move { Ok(group.serve_query(data, timeout).await?.result) };

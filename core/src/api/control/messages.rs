@@ -136,13 +136,16 @@ pub enum GroupCall {
     AwaitChange(QueryPosition, Duration),
     /// A promotion, unless the group has this many voters.
     PromoteUpTo(PeerIdentity, u64, Duration),
+    /// Like `ProposeWith`, after this many members have died or failed with earlier attempts.
+    /// 1.0.0-rc.2 does not know it.
+    ProposeAgain(ProposalRequest, u8, Duration),
 }
 
 /// Turns the answer to an older call into that of the call that has replaced it.
 type UpgradeAnswer = fn(Bytes) -> Bytes;
 
 impl GroupCall {
-    /// The same call for a node of 1.0.0-rc.1, if that can serve it.
+    /// The same call for a node of an earlier release, if that can serve it.
     pub(super) fn older_form(&self) -> Option<(GroupCall, UpgradeAnswer)> {
         match self {
             GroupCall::ProposeWith(
@@ -151,6 +154,9 @@ impl GroupCall {
             ) => {
                 let upgrade = |result| encode(&ProposalAnswer { index: 0, term: 0, result });
                 Some((GroupCall::Propose(data.clone(), *timeout), upgrade))
+            }
+            GroupCall::ProposeAgain(request, _, timeout) => {
+                Some((GroupCall::ProposeWith(request.clone(), *timeout), std::convert::identity))
             }
             GroupCall::IndexedQuery(data, timeout) => {
                 let upgrade = |result| encode(&QueryAnswer { result, ..QueryAnswer::default() });
@@ -205,6 +211,7 @@ impl ControlRequest {
                     GroupCall::Query(..) | GroupCall::Handler(..) => ClientRole::Read,
                     GroupCall::IndexedQuery(..) | GroupCall::AwaitChange(..) => ClientRole::Read,
                     GroupCall::Propose(..) | GroupCall::ProposeWith(..) => ClientRole::Write,
+                    GroupCall::ProposeAgain(..) => ClientRole::Write,
                     GroupCall::Change(..) | GroupCall::PromoteUpTo(..) => ClientRole::Admin,
                 }
             }
@@ -243,6 +250,8 @@ pub enum GroupCommand {
     Transfer(NodeId),
     /// `Entry`: the one from which the group skips the entry at this index.
     Skip(Index),
+    /// `Effects`: how many a skip of the entry at this index would void.
+    CountEffects(Index),
 }
 
 /// The content of each variant is what `raftctl --json` prints.
@@ -273,6 +282,9 @@ pub enum ControlAnswer {
     History(Box<HistoryLocation>),
     /// The replica's applied index after a call, and the result.
     Applied(Index, Bytes),
+    Effects {
+        count: u64,
+    },
 }
 
 /// Where a group runs, and which of its histories the node holds.

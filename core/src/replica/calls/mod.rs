@@ -14,12 +14,13 @@ use bytes::Bytes;
 
 use self::evaluation::Evaluator;
 use self::forwarded::ForwardedProposals;
-use self::pending::PendingProposals;
+use self::pending::{LOST_LEADERS_MAX, PendingProposals, lost_leaders_error};
 pub use self::proposing::CallHandler;
 use self::reads::Reads;
 use self::room::{RoomWaiters, fits};
 use self::ticks::KeyTicker;
 use self::waking::Waking;
+use super::consensus::Consensus;
 use super::context::Context;
 use super::data::clock::Tick;
 use super::data::entry::{Payload, ProposalId};
@@ -33,6 +34,7 @@ use crate::deliberate::{Bug, is_on};
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{FEATURE_LEVEL_EFFECTS, Index, Term};
 use crate::types::message::{Completion, Envelope, PeerMessage};
+use crate::types::proposal::EntryKey;
 use crate::types::refusal::EntryResult;
 
 pub struct Calls<C> {
@@ -68,6 +70,16 @@ pub fn lack_of_level<C>(cx: &Context<C>, membership: &Membership) -> Option<&'st
                    run with a libraft newer than 1.0.0-rc.2";
     let is_lacking = evaluates(cx, membership) && membership.feature_level < FEATURE_LEVEL_EFFECTS;
     is_lacking.then_some(message)
+}
+
+/// How many leaders may have died with a client's earlier attempts. A lost connection looks the same
+/// to the client, but ends no term.
+fn leaders_lost_by_client((key, consensus): (&EntryKey, &Consensus)) -> u8 {
+    if key.lost_members == 0 {
+        return 0;
+    }
+    let terms = consensus.term() - consensus.log().term_of(key.begun_after).unwrap_or(0);
+    key.lost_members.min(terms.try_into().unwrap_or(u8::MAX))
 }
 
 fn lags<C>(cx: &Context<C>, machine: &MachineTracker) -> bool {
@@ -150,17 +162,25 @@ impl<C> Calls<C> {
         self.proposals.sample();
     }
 
+    /// `consensus` is `None` until the group has formed.
     pub fn propose(
         &mut self,
-        cx: &Context<C>,
+        cx: &mut Context<C>,
+        (consensus, membership): (Option<&Consensus>, &Membership),
         proposals: Vec<(Payload, C)>,
         deadline: Tick,
         expected_term: Option<Term>,
     ) {
+        let of_requests = if evaluates(cx, membership) { consensus } else { None };
         for (payload, call) in proposals {
             let sizes = 1..=cx.options.group.proposal_bytes_max;
             debug_assert!(sizes.contains(&(payload.len() as u64)), "`Group` refuses other sizes");
-            self.proposals.enqueue(payload, call, deadline, expected_term);
+            let lost_leaders = payload.key().zip(of_requests).map_or(0, leaders_lost_by_client);
+            if lost_leaders < LOST_LEADERS_MAX {
+                self.proposals.enqueue(payload, call, deadline, expected_term, lost_leaders);
+            } else {
+                cx.outbox.fail(call, lost_leaders_error());
+            }
         }
     }
 

@@ -30,6 +30,13 @@ const WAIT_SAMPLES: usize = 3;
 /// A request is not sent again once this many leaders have died with it.
 pub const LOST_LEADERS_MAX: u8 = 2;
 
+/// The end of a request with which that many leaders have died.
+pub fn lost_leaders_error() -> Error {
+    let message = "two leaders have died or were cut off while they had this request, so it is not \
+                   sent again: it may be what makes `evaluate` crash";
+    Error::rejected(Code::EvaluateFailed, message)
+}
+
 /// A proposal that has not been dispatched.
 struct QueuedProposal<C> {
     payload: Payload,
@@ -159,6 +166,7 @@ impl<C> PendingProposals<C> {
         completion: C,
         deadline: u64,
         expected_term: Option<Term>,
+        lost_leaders: u8,
     ) {
         self.count += 1;
         self.made += 1;
@@ -171,7 +179,7 @@ impl<C> PendingProposals<C> {
             completion,
             deadline,
             expected_term,
-            lost_leaders: 0,
+            lost_leaders,
         });
     }
 
@@ -293,7 +301,7 @@ impl<C> PendingProposals<C> {
             }
         }
         for sequence in suspects {
-            self.complete(sequence, done, Err(Error::lost_leaders()));
+            self.complete(sequence, done, Err(lost_leaders_error()));
         }
     }
 

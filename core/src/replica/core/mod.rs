@@ -15,6 +15,7 @@ use super::consensus::{Consensus, ReplicaStorage};
 use super::context::Context;
 use super::data::applied_log::AppliedLog;
 use super::data::clock::mix;
+use super::data::committed_log::CommittedLog;
 use super::data::effect::Effects;
 use super::data::event::ReplicaEvent;
 use super::data::held_log::HeldLog;
@@ -385,6 +386,16 @@ impl<C> Replica<C> {
             membership,
             trusted_index_min: if has_skips { self.cx.meta.repaired_index } else { 0 },
             have_states_differed: self.machine.comparisons().has_found_difference(),
+            reader: self.reader.clone(),
+        })
+    }
+
+    /// `None` unless the replica takes part in consensus.
+    pub(crate) fn committed_log(&self) -> Option<CommittedLog> {
+        let consensus = self.phase.consensus()?;
+        Some(CommittedLog {
+            compacted_index: consensus.log().compacted_index(),
+            last_index: consensus.commit_index().min(consensus.persisted_index()),
             reader: self.reader.clone(),
         })
     }

@@ -47,12 +47,11 @@ impl<C> Replica<C> {
             // Calls.
             ReplicaEvent::Propose { proposals, timeout_ticks, expected_term } => {
                 match self.diagnosis().check_in_service() {
-                    Ok(()) => self.calls.propose(
-                        &self.cx,
-                        proposals,
-                        self.cx.clock.deadline(timeout_ticks),
-                        expected_term,
-                    ),
+                    Ok(()) => {
+                        let deadline = self.cx.clock.deadline(timeout_ticks);
+                        let group = (self.phase.consensus(), self.members.membership());
+                        self.calls.propose(&mut self.cx, group, proposals, deadline, expected_term);
+                    }
                     Err(error) => {
                         for (_, call) in proposals {
                             self.cx.outbox.fail(call, error.clone());

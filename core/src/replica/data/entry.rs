@@ -198,7 +198,7 @@ pub fn read_key(data: &[u8]) -> Option<EntryKey> {
     let id = fields.get_u128_le();
     let number = fields.get_u64_le();
     let (sequence, digest) = if data.starts_with(KEY_MARK) { (number, 0) } else { (0, number) };
-    Some(EntryKey { id, sequence, digest, begun_after: fields.get_u64_le() })
+    Some(EntryKey { sequence, digest, begun_after: fields.get_u64_le(), ..EntryKey::given(id) })
 }
 
 fn write_head(
@@ -333,6 +333,10 @@ impl Payload {
 
     pub fn with_key(self, key: Option<Box<EntryKey>>) -> Payload {
         Payload { key, ..self }
+    }
+
+    pub fn key(&self) -> Option<&EntryKey> {
+        self.key.as_deref()
     }
 
     pub fn has_key(&self) -> bool {

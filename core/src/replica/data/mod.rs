@@ -4,6 +4,7 @@
 pub mod applied_log;
 pub mod batch_entry;
 pub mod clock;
+pub mod committed_log;
 pub mod conf_change;
 pub mod distrust;
 pub mod effect;

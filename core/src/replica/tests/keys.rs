@@ -12,7 +12,7 @@ use crate::types::ids::{Index, NodeId};
 const WINDOW_TICKS: u64 = 20;
 
 fn given(id: u128) -> EntryKey {
-    EntryKey { id, sequence: 0, begun_after: 0, digest: 0 }
+    EntryKey::given(id)
 }
 
 fn formed_with(options: impl Fn(NodeId) -> ReplicaOptions) -> World {
@@ -244,4 +244,90 @@ fn a_stored_snapshot_of_a_member_in_memory_lets_a_state_on_disk_skip_no_entry() 
     world.step(3, ReplicaEvent::MachineOpened { applied_index, keys });
     world.run(&[&[1, 2, 3]], 80);
     assert_eq!(world.applied(3), ["first", "second"]);
+}
+
+#[test]
+fn a_key_with_other_bytes_is_a_conflict_unless_it_was_stored_below_level_3() {
+    let mut world = formed_with(|node_id| ReplicaOptions {
+        feature_level: if node_id == 3 { 2 } else { 3 },
+        ..options(node_id, &[1, 2, 3])
+    });
+    let key = |id, digest| given(id).with_digest(digest);
+    let [old] = world.propose_keyed(2, [("old", key(1, 1))]);
+    world.snapshot_all();
+    world.crash(3);
+    world.node_mut(3).options.feature_level = 3;
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 30);
+    world.propose_keyed(2, [("charge", key(2, 1))]);
+    world.snapshot_all();
+    world.crash(2);
+    world.restart(2).unwrap();
+    world.run(&[&[1, 2, 3]], 5);
+    let [any, refund] = world.propose_keyed(2, [("any", key(1, 2)), ("refund", key(2, 2))]);
+    assert_eq!(world.index_of(any), world.index_of(old));
+    assert_eq!(world.code(refund), (Code::IdempotencyConflict, Outcome::Rejected));
+    world.assert_all_applied(&["old", "charge"]);
+}
+
+#[test]
+fn a_snapshot_has_the_results_that_apply_had_yet_to_return_when_it_was_queued() {
+    let mut world = with_limits(10);
+    let payload = Payload::from(Bytes::from("a")).with_key(Some(given(1).into()));
+    let proposals = vec![(payload, world.call(1))];
+    world.step(1, ReplicaEvent::Propose { proposals, timeout_ticks: 50, expected_term: None });
+    world.settle_without_machines();
+    world.snapshot_all();
+    world.crash(2);
+    world.restart(2).unwrap();
+    world.run(&[&[1, 2, 3]], 5);
+    let [call] = world.propose_keyed(2, [("a", given(1))]);
+    assert_eq!(world.outcome(call).as_ref().unwrap().result, "a");
+}
+
+#[test]
+fn a_state_on_disk_that_is_behind_its_stored_keys_gets_only_what_they_let_pass() {
+    let mut world = formed_with(|node_id| {
+        let mut options = on_disk(node_id, &[1, 2, 3]);
+        options.group_mut().retained_entries = 5;
+        options
+    });
+    let generated = |sequence| EntryKey { sequence, ..given(7) };
+    world.propose_keyed(1, [("a", given(1)); 8]);
+    world.propose_keyed(1, [("b", given(2))]);
+    let stored = world.node(1).machine.clone();
+    let calls = [("c", generated(1)), ("c", generated(1)), ("d", generated(2)), ("a", given(1))];
+    world.propose_keyed(1, calls);
+    for node_id in 1..=3 {
+        world.sync_machine(node_id);
+    }
+    world.snapshot_all();
+    for node_id in 1..=3 {
+        // It has stored no index for its last entries.
+        world.node_mut(node_id).machine_durable = stored.clone();
+        world.crash(node_id);
+        world.restart(node_id).unwrap();
+    }
+    world.run(&[&[1, 2, 3]], 60);
+    let [call] = world.propose_keyed(2, [("a", given(1))]);
+    assert!(world.has_succeeded(call));
+    world.assert_all_applied(&["a", "b", "c", "d"]);
+}
+
+#[test]
+fn a_recovery_continues_a_state_on_disk_whose_keys_every_member_has_lost() {
+    let mut world = World::formed_on_disk(3);
+    world.propose_keyed(1, [("a", given(1))]);
+    world.sync_machine(1);
+    world.snapshot_all();
+    world.propose_keyed(1, [("b", given(2)), ("b", given(2))]);
+    world.node_mut(1).store.clear();
+    world.recover(1);
+    world.restart(1).unwrap();
+    world.run(&[&[1]], 30);
+    world.crash(2);
+    world.crash(3);
+    let [repeated, new] = world.propose_keyed(1, [("b", given(2)), ("c", given(3))]);
+    assert!(world.has_succeeded(repeated) && world.has_succeeded(new));
+    assert_eq!(world.applied(1), ["a", "b", "c"]);
 }

@@ -25,14 +25,14 @@ impl GeneratedKeys {
     pub(crate) fn take(&self, system: &dyn System) -> Result<EntryKey> {
         let mut pool = self.0.lock();
         if let Some(key) = pool.free.pop() {
-            return Ok(EntryKey { sequence: key.sequence + 1, begun_after: 0, ..key });
+            return Ok(EntryKey { sequence: key.sequence + 1, ..EntryKey::given(key.id) });
         }
         let id = match pool.last_id {
             Some(last_id) => last_id.wrapping_add(1),
             None => system.random()?,
         };
         pool.last_id = Some(id);
-        Ok(EntryKey { id, sequence: 1, begun_after: 0, digest: 0 })
+        Ok(EntryKey { sequence: 1, ..EntryKey::given(id) })
     }
 
     /// The call of `key` makes no further attempt.

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use raft::eraftpb::Entry;
 
 use super::backup_call::BackupCall;
-use super::completions::Call;
+use super::completions::{Call, Callback};
 use super::group_handle::GroupHandle;
 use super::saving_state::SavingState;
 use super::{DoneCallback, GroupKey, closed};
@@ -107,6 +107,12 @@ pub(crate) enum LoopCommand {
     ReadAppliedLog {
         key: GroupKey,
         done: Box<dyn FnOnce(Option<AppliedLog>) + Send>,
+    },
+    /// Count the effects after an entry.
+    CountEffects {
+        key: GroupKey,
+        index: Index,
+        done: Callback<u64>,
     },
     /// A snapshot is about to arrive; saving the old state can avoid much of the transfer.
     SaveState {

@@ -12,6 +12,7 @@ pub(super) mod assembly;
 mod budget;
 mod core;
 mod disk;
+mod effect_count;
 mod groups;
 pub(super) mod lock;
 mod maintenance;

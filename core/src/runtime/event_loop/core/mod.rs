@@ -20,12 +20,13 @@ use super::stopped::StoppedGroups;
 use super::wakeups::Wakeups;
 use crate::directory::Mark;
 use crate::log::{LogAdmission, RecoveredGroup};
-use crate::replica::{Effects, ReplicaEvent};
+use crate::replica::{Effects, Replica, ReplicaEvent};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::{InboxContents, LoopCommand, ProposalBatch};
 use crate::runtime::connector_calls::call_connector;
 use crate::runtime::control::RequestOrigin;
+use crate::runtime::event_loop::effect_count::count_effects;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::system::random::Random;
 use crate::runtime::transfer::{self, TransferScheduler};
@@ -482,6 +483,10 @@ impl EventLoop {
             LoopCommand::ReadAppliedLog { key, done } => {
                 self.execute_effects();
                 done(self.groups.get(key).and_then(|hosted| hosted.replica()?.applied_log()));
+            }
+            LoopCommand::CountEffects { key, index, done } => {
+                let log = self.groups.replica(key).and_then(Replica::committed_log);
+                count_effects(&self.node, log, index, done);
             }
             LoopCommand::SaveState { key, saving } => {
                 self.execute_effects();
