@@ -262,7 +262,7 @@ impl ApplyQueue {
         for entry in entries {
             let Entry { index, term, .. } = *entry;
             let content = EntryContent::of(entry);
-            if let Some(time_ms) = content.woken_at_ms() {
+            if let Some(time_ms) = skips.woken_at_ms(index, &content) {
                 if Some(index) != first {
                     break;
                 }

@@ -32,6 +32,17 @@ impl Skips<'_> {
             || self.membership.voids(index) && !is_on(Bug::ApplyWhatFollowsFromASkippedEntry)
     }
 
+    /// The time up to which an entry clears the alarm. No state learns of a wake-up that is void,
+    /// so that is due again. One that is skipped itself is not, since it would fail again.
+    #[inline]
+    pub fn woken_at_ms(&self, index: Index, content: &EntryContent<'_>) -> Option<u64> {
+        let time_ms = content.woken_at_ms()?;
+        let is_void = matches!(content, EntryContent::Batch(_))
+            && self.has_batch(index)
+            && !self.membership.skipped.contains(&index);
+        (!is_void).then_some(time_ms)
+    }
+
     fn has_call(&self, KeyPlace { index, position }: KeyPlace) -> bool {
         if position == 0 { self.membership.skipped.contains(&index) } else { self.has_batch(index) }
     }
