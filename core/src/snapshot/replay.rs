@@ -21,6 +21,8 @@ const HEAD_BYTES: usize = 32;
 /// Bits of the length. The entry's time follows the length; its data is an effect.
 const HAS_TIME: u64 = 1 << 63;
 const IS_EFFECT: u64 = 1 << 62;
+/// Another one. This is no entry, but clears the alarm up to its time.
+const IS_WAKE_UP: u64 = 1 << 61;
 /// A batch ends when it has this size.
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -41,6 +43,13 @@ pub(crate) fn encode_entry(entry: &AppliedEntry, encoded: &mut Vec<u8>) {
     encoded.put_slice(&entry.data);
 }
 
+/// What precedes an entry that has served the alarm, even if `apply` does not get that entry.
+pub(crate) fn encode_wake_up(time_ms: u64, encoded: &mut Vec<u8>) {
+    for number in [0, 0, 0, HAS_TIME | IS_WAKE_UP, time_ms] {
+        encoded.put_u64_le(number);
+    }
+}
+
 /// Returns the index and the term of the state machine's part. Then rewinds.
 ///
 /// **Errors**: as [`BlockReader::next_block`].
@@ -58,24 +67,32 @@ pub(crate) fn read_start(reader: &mut BlockReader) -> Result<(Index, Term)> {
 }
 
 /// Reads the entries of a snapshot that has some.
-pub(crate) struct ReplayReader(BlockReader);
+pub(crate) struct ReplayReader {
+    reader: BlockReader,
+    /// The time of the wake-up that has ended the last batch.
+    woken_at_ms: Option<u64>,
+}
 
 impl ReplayReader {
     pub(crate) fn new(mut reader: BlockReader) -> Result<ReplayReader> {
         reader.seek_to_offset(reader.manifest().state_bytes());
         fill(&mut reader, &mut [0; START_BYTES])?;
-        Ok(ReplayReader(reader))
+        Ok(ReplayReader { reader, woken_at_ms: None })
     }
 
-    /// The next entries; none at the end.
+    /// The time up to which the alarm is cleared first, and the next entries; none at the end.
     ///
     /// **Errors**: as [`BlockReader::next_block`].
-    pub(crate) fn next_batch(&mut self) -> Result<Vec<AppliedEntry>> {
-        let reader = &mut self.0;
+    pub(crate) fn next_batch(&mut self) -> Result<(Option<u64>, Vec<AppliedEntry>)> {
+        let reader = &mut self.reader;
         let end = reader.manifest().keys_offset();
         let batch_end = end.min(reader.offset() + BATCH_BYTES as u64);
         let mut entries = Vec::new();
-        while reader.offset() < batch_end && (entries.len() as u64) < BATCH_ENTRIES_MAX {
+        let mut woken_at_ms = self.woken_at_ms.take();
+        while reader.offset() < if entries.is_empty() { end } else { batch_end }
+            && (entries.len() as u64) < BATCH_ENTRIES_MAX
+            && self.woken_at_ms.is_none()
+        {
             let mut head = [0; HEAD_BYTES];
             fill(reader, &mut head)?;
             let mut fields = &head[..];
@@ -83,6 +100,13 @@ impl ReplayReader {
             let mut time = [0; 8];
             if length & HAS_TIME != 0 {
                 fill(reader, &mut time)?;
+            }
+            let time_ms = u64::from_le_bytes(time);
+            if length & IS_WAKE_UP != 0 {
+                let woken =
+                    if entries.is_empty() { &mut woken_at_ms } else { &mut self.woken_at_ms };
+                *woken = Some(time_ms).max(*woken);
+                continue;
             }
             let bytes = length & !(HAS_TIME | IS_EFFECT);
             if bytes > end.saturating_sub(reader.offset()) {
@@ -94,12 +118,12 @@ impl ReplayReader {
                 index,
                 term,
                 machine_version,
-                time_ms: u64::from_le_bytes(time),
+                time_ms,
                 is_effect: length & IS_EFFECT != 0,
                 data: data.into(),
             });
         }
-        Ok(entries)
+        Ok((woken_at_ms, entries))
     }
 }
 

@@ -10,12 +10,13 @@ use crate::deliberate::{Bug, is_on};
 use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
 use crate::replica::{
-    Fetch, Fetched, InitialState, MachineVersion, Replay, StoredKeys, restored_snapshot_id,
+    EntryContent, Fetch, Fetched, InitialState, MachineVersion, Replay, StoredKeys,
+    restored_snapshot_id,
 };
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::supervisor::catch_panic;
 use crate::security::BackupKey;
-use crate::snapshot::replay::{encode_entry, encode_start};
+use crate::snapshot::replay::{encode_entry, encode_start, encode_wake_up};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint, SnapshotSize};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index};
@@ -273,9 +274,14 @@ impl<'a> Archives<'a> {
         };
         point.read_entries(|entries, membership| {
             self.check_wanted(fetch)?;
-            for entry in entries.iter().filter_map(|entry| replay.follow(entry, membership)) {
-                encode_entry(&entry, &mut encoded);
-                last_index = Some(entry.index);
+            for entry in entries {
+                if let Some(time_ms) = EntryContent::of(entry).woken_at_ms() {
+                    encode_wake_up(time_ms, &mut encoded);
+                }
+                if let Some(entry) = replay.follow(entry, membership) {
+                    encode_entry(&entry, &mut encoded);
+                    last_index = Some(entry.index);
+                }
                 if encoded.len() >= block_bytes {
                     flush(&mut encoded)?;
                 }

@@ -286,10 +286,13 @@ impl RestoreEnd {
     }
 
     fn replay(mut self, queue: &Arc<MachineQueue>, mut reader: ReplayReader) {
-        let entries = match reader.next_batch() {
-            Ok(entries) => entries,
+        let (woken_at_ms, entries) = match reader.next_batch() {
+            Ok(batch) => batch,
             Err(error) => return self.not_read(queue, error),
         };
+        if let Some(time_ms) = woken_at_ms {
+            queue.alarm.clear_up_to(time_ms);
+        }
         let of_reply = queue.clone();
         let Some((first, last)) = entries.first().zip(entries.last()) else {
             if queue.kind != MachineKind::OnDisk {
