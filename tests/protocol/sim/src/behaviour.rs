@@ -19,6 +19,8 @@ pub struct Behaviour {
     pub failing_once_in: u64,
     pub pending_once_in: u64,
     pub reentrant_once_in: u64,
+    /// `evaluate` fails, hangs or answers wrongly. Unless this is 0, it also refuses some swaps.
+    pub troubled_once_in: u64,
     /// `apply` succeeds on the poisoned command that makes it fail on other nodes.
     pub applies_poison: bool,
 }
@@ -34,6 +36,7 @@ impl Behaviour {
             failing_once_in: often(Fault::FailingCallback, 100, 1000),
             pending_once_in: often(Fault::PendingCallback, 2, 20),
             reentrant_once_in: often(Fault::Reentrant, 5, 50),
+            troubled_once_in: 0,
             applies_poison: false,
         }
     }
@@ -92,6 +95,10 @@ pub struct MachineShape {
     pub filler_mib: u64,
     /// The index to which the group was restored. Entries up to it are replayed from a backup.
     pub restored_index: Index,
+    /// The programs of this `machine_version` and later ones evaluate.
+    pub evaluates_from: Option<u64>,
+    /// Some swaps set an alarm.
+    pub has_alarm: bool,
 }
 
 impl MachineShape {
@@ -101,6 +108,15 @@ impl MachineShape {
         let quick = random.once_in(2);
         let padding = random.skewed(1, 200_000) as usize;
         let varies = random.once_in(4);
-        MachineShape { kind, quick, padding, varies, filler_mib: 0, restored_index: 0 }
+        MachineShape {
+            kind,
+            quick,
+            padding,
+            varies,
+            filler_mib: 0,
+            restored_index: 0,
+            evaluates_from: None,
+            has_alarm: false,
+        }
     }
 }

@@ -181,6 +181,7 @@ impl World {
 
     pub fn wait_until_equal(&mut self, judge: &mut dyn Judge) {
         self.wait_for(&|world| world.not_repaired().or_else(|| world.not_equal()), judge);
+        self.keep_common_poison();
     }
 
     pub fn wait_for(&mut self, run_until_met: &Condition<'_>, judge: &mut dyn Judge) {
@@ -371,8 +372,8 @@ impl World {
         }
     }
 
-    /// Reports two members whose state machines hold different states, or calls that
-    /// have not completed.
+    /// Reports two members whose state machines hold different states, calls that have not
+    /// completed, or an alarm that is still set.
     pub fn not_equal(&mut self) -> Option<String> {
         let pending = self.caller.pending();
         if pending > 0 {
@@ -393,6 +394,9 @@ impl World {
                 if skips && registers.is_poisoned() {
                     let node = node.index + 1;
                     return Some(format!("group {group_id}: node {node} keeps a skipped entry"));
+                }
+                if let Some(alarm_ms) = registers.alarm_ms() {
+                    return Some(format!("group {group_id} is not woken for {alarm_ms}"));
                 }
                 let (known, at) = first.get_or_insert((registers.clone(), node.index + 1));
                 if *known != registers {

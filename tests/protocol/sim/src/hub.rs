@@ -41,6 +41,8 @@ pub struct Core {
     pub offered_leadership: BTreeMap<(usize, GroupId), Time>,
     /// The poisoned entries at which a state machine has failed.
     pub poisoned: BTreeSet<(GroupId, Index)>,
+    /// When each group may keep its poison, and whether it does: see `evaluation.rs`.
+    pub poison_kept_from: BTreeMap<GroupId, (Time, bool)>,
     /// Set in a catalog world.
     pub ledger: Option<Ledger>,
     told: Vec<(Time, PendingObservation)>,
@@ -88,6 +90,7 @@ impl Hub {
             aim: Aim::default(),
             offered_leadership: BTreeMap::new(),
             poisoned: BTreeSet::new(),
+            poison_kept_from: BTreeMap::new(),
             ledger: None,
             told: Vec::new(),
             lines: transcript.then(Vec::new),

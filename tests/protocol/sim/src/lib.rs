@@ -1,5 +1,6 @@
 //! Clusters of production nodes in worlds made from seeds: see `docs/internals/simulator.md`.
 
+mod alarms;
 mod backups;
 mod behaviour;
 mod budget;
@@ -12,6 +13,8 @@ mod copied;
 mod counters;
 mod diagnosis;
 mod disk;
+mod effect;
+mod evaluation;
 mod event;
 mod faults;
 mod heal;

@@ -8,21 +8,21 @@ use bytes::Bytes;
 use libraft::internals::disk::{Disk, MemoryDisk};
 use libraft::internals::ids::{GroupId, Index};
 use libraft::machine::{
-    AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot,
+    Alarm, AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot,
     QueryHandler, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver,
     SnapshotWriter,
 };
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::Caller;
-use crate::event::MS;
+use crate::event::{MS, Time};
 use crate::hub::NodeRun;
 use crate::large_state::{check_filler, write_filler};
 use crate::linked_files::{LinkedFiles, as_folder};
 use crate::moments::Moment;
 use crate::observation::{Observation, Violation};
 use crate::random::Random;
-use crate::registers::{Payload, Registers};
+use crate::registers::{Payload, Registers, is_unchecked};
 use crate::store::{HostedStore, PreparedStore};
 use crate::trace::Trace;
 
@@ -97,6 +97,7 @@ pub struct RegisterMachine {
     /// In a store world: the store, which gets the same entries and is part of each snapshot.
     pub hosted: Option<HostedStore>,
     pub activity: Arc<Mutex<Activity>>,
+    pub alarm: Alarm,
 }
 
 /// What a query must not meet.
@@ -119,21 +120,30 @@ impl RegisterMachine {
         self.is_on_disk().then(|| Arc::new(self.store.disk.clone()) as _)
     }
 
-    fn registers(&self) -> Registers {
+    pub(crate) fn registers(&self) -> Registers {
         lock(&self.shared).clone()
     }
 
     /// Sometimes blocks for a while, but never on the event loop.
-    fn maybe_block(&self) {
+    pub(crate) fn maybe_block(&self) {
         self.behaviour.maybe_block(&self.run);
     }
 
-    fn failure(&self) -> Option<MachineError> {
+    pub(crate) fn failure(&self) -> Option<MachineError> {
         self.behaviour.fails(&self.run).then(|| MachineError::new("the callback fails on purpose"))
     }
 
     /// Answers a request, now or later.
-    fn answer<T: Send + 'static>(&self, reply: Reply<T>, result: MachineResult<T>) {
+    pub(crate) fn answer<T: Send + 'static>(&self, reply: Reply<T>, result: MachineResult<T>) {
+        self.answer_after(self.behaviour.answers_after(&self.run), reply, result);
+    }
+
+    pub(crate) fn answer_after<T: Send + 'static>(
+        &self,
+        delay: Option<Time>,
+        reply: Reply<T>,
+        result: MachineResult<T>,
+    ) {
         // The work is done; only the answer is late.
         let result = result.map_err(MachineError::synchronous);
         let activity = self.activity.clone();
@@ -141,7 +151,7 @@ impl RegisterMachine {
             lock(&activity).unanswered = None;
             reply.send(result);
         };
-        match self.behaviour.answers_after(&self.run) {
+        match delay {
             Some(delay) => self.run.later(delay, send),
             None => send(),
         }
@@ -160,7 +170,7 @@ impl RegisterMachine {
     }
 
     /// A query overlaps no request that changes the state, and never sees half a state.
-    fn begin(&self, name: &'static str) {
+    pub(crate) fn begin(&self, name: &'static str) {
         let mut activity = lock(&self.activity);
         let what = match (name, activity.unanswered.replace(name)) {
             ("query", Some(other)) | (other, Some("query")) => format!("overlaps `{other}`"),
@@ -189,12 +199,14 @@ impl RegisterMachine {
             self.run.hub.break_rule(Violation { rule: "version", what });
         }
         let mut registers = lock(&self.shared);
+        self.require_origin(&registers, &entry);
         let result = registers.apply(entry.index, entry.term, &entry.data);
+        self.follow_alarm(&mut registers, &entry);
         let hash = registers.hash;
         drop(registers);
         let place = self.run.place;
         let group_id = self.group_id;
-        if !Payload::is_poison(&entry.data) {
+        if !is_unchecked(&entry.data) {
             self.run.observe(move |see| {
                 see(&Observation::Applied { place, group_id, entry: &entry, result, hash });
             });
@@ -255,6 +267,14 @@ impl RequestHandler for RegisterMachine {
         false
     }
 
+    fn evaluates_from(&self) -> Option<u64> {
+        self.shape.evaluates_from.filter(|first| first <= self.versions.end())
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.shape.has_alarm.then(|| self.alarm.clone())
+    }
+
     /// In every other run of a node.
     fn concurrent_queries(&self) -> Option<QueryHandler> {
         if self.shape.kind == MachineKind::InMemory || self.run.id % 2 == 1 {
@@ -272,6 +292,7 @@ impl RequestHandler for RegisterMachine {
             files: None,
             hosted: None,
             activity: self.activity.clone(),
+            alarm: self.alarm.clone(),
         };
         Some(QueryHandler::deferred(move |data, reply| reader.query_concurrently(&data, reply)))
     }
@@ -282,7 +303,7 @@ impl RequestHandler for RegisterMachine {
             Request::Apply(request) => self.apply(request),
             Request::Sync(reply) => self.sync(reply),
             Request::Query(data, reply) => self.query(&data, reply),
-            Request::Evaluate(_, reply) => reply.send(Err(MachineError::no_evaluate())),
+            Request::Evaluate(batch, reply) => self.evaluate(&batch, reply),
             Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
             Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
             Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),
@@ -305,6 +326,7 @@ impl RegisterMachine {
         if let (Some(hosted), MachineKind::OnDisk) = (&mut self.hosted, kind) {
             applied_index = applied_index.max(hosted.open(applied));
         }
+        self.resume_alarm(&registers);
         *lock(&self.shared) = registers;
         self.run.observe(move |see| {
             see(&Observation::MachineOpened { place, group_id, kind, applied })
@@ -366,8 +388,12 @@ impl RegisterMachine {
         let Apply { entries, reply } = request;
         let poison = entries.iter().find(|entry| Payload::is_poison(&entry.data));
         if let Some(poison) = poison {
+            let is_kept = self.run.hub.core().keeps_poison(self.group_id);
             // The operator restores beyond the poison only with programs that can apply it.
-            if !self.behaviour.applies_poison && poison.index > self.shape.restored_index {
+            if !self.behaviour.applies_poison
+                && !is_kept
+                && poison.index > self.shape.restored_index
+            {
                 self.run.hub.core().poisoned.insert((self.group_id, poison.index));
                 return self.answer(reply, Err(MachineError::new(POISONED)));
             }
@@ -464,6 +490,7 @@ impl RegisterMachine {
             self.store.put(registers.clone());
             self.store.sync();
         }
+        self.resume_alarm(&registers);
         *lock(&self.shared) = registers;
         self.run.observe(move |see| {
             see(&Observation::Restored { place, group_id, applied, hash, content });

@@ -180,6 +180,8 @@ pub enum Observation<'a> {
     Routed { call: CallId, place: Place, operation: Operation },
     /// A swap that has just begun has this given idempotency key, which other calls may have too.
     Keyed { call: CallId, key: u64, window_ms: u64 },
+    /// The library generates the idempotency key of a swap that has just begun.
+    KeyGenerated { call: CallId, window_ms: u64 },
     /// A routed call names this group, or has reached it. No other may see the call.
     Reached { call: CallId, group_id: GroupId },
     /// A state machine answers the query of such a call with `value`, after the entry `applied`.

@@ -6,6 +6,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use libraft::internals::ids::{Index, Term};
 use libraft::store::Command;
 
+use crate::effect::Effect;
 use crate::observation::CallId;
 
 /// A proposed swap. Padding may follow its fields, to make payloads larger.
@@ -34,6 +35,18 @@ impl Payload {
         bytes.len() == Payload::BYTES && Payload::decode(bytes) == Some(Payload::POISON)
     }
 
+    /// What identifies a swap to its idempotency key. Most swaps count as one call, so that they
+    /// repeat each other. Of the others, all bytes count.
+    pub fn identity(bytes: &[u8]) -> Option<Vec<u8>> {
+        let call = Payload::decode(bytes)?.call;
+        Payload::is_alike(call).then(Vec::new)
+    }
+
+    /// Whether the swap of this call is one of those that count as one call.
+    pub fn is_alike(call: CallId) -> bool {
+        call % 5 != 0
+    }
+
     /// `None` for bytes that are no swap.
     pub fn decode(all: &[u8]) -> Option<Payload> {
         let mut bytes = all;
@@ -48,6 +61,11 @@ impl Payload {
     }
 }
 
+/// Whether these bytes are the poison, or an effect that a skip of the poison may void.
+pub fn is_unchecked(bytes: &[u8]) -> bool {
+    Payload::is_poison(bytes) || Effect::decode(bytes).is_some_and(|effect| effect.is_provisional)
+}
+
 /// The state of a state machine. Registers that were never written are 0 and not in the map.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Registers {
@@ -56,8 +74,8 @@ pub struct Registers {
     pub hash: u64,
     /// The last entry that was applied.
     pub applied: Index,
-    /// The last entry that was not [`Payload::POISON`]. The poison affects only its own register,
-    /// so the checks can follow a state machine whether or not it applied it.
+    /// The last entry that was not [unchecked](is_unchecked). Those affect no client's register, so
+    /// the checks can follow a state machine whether or not it applied them.
     pub swapped: Index,
 }
 
@@ -68,6 +86,11 @@ impl Registers {
         if Payload::is_poison(payload) {
             return self.values.insert(Payload::POISON.key, Payload::POISON.value).unwrap_or(0);
         }
+        let effect = Effect::decode(payload).unwrap_or_default();
+        if effect.is_provisional {
+            return 0;
+        }
+        self.values.extend(effect.swaps.iter().map(|(swap, _)| (swap.key, swap.value)));
         self.swapped = index;
         self.hash = [index, term].into_iter().fold(self.hash, mixed);
         for word in payload.chunks(8) {

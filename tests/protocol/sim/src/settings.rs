@@ -38,6 +38,8 @@ pub enum Family {
     Storage,
     /// An operator action of catalog worlds: see `catalog/operator.rs`.
     Catalog,
+    /// The programs evaluate, and ask to be woken: see `evaluation.rs` and `alarms.rs`.
+    Evaluation,
 }
 
 macro_rules! faults {
@@ -73,6 +75,7 @@ faults! {
     Client: Client IdempotencyKey;
     Storage: FailingStorage SlowStorage LostObject DamagedObject;
     Catalog: CreateGroup MoveReplica DeleteGroup Drain;
+    Evaluation: Evaluation;
 }
 
 impl Fault {

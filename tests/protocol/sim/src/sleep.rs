@@ -40,6 +40,9 @@ impl World {
             return;
         }
         match self.random.below(6) {
+            _ if self.groups[group].shape.has_alarm && self.random.once_in(2) => {
+                self.wake_sleeper(group, sleeper.leader, judge);
+            }
             0 => self.kill_sleeping_leader(&sleeper, judge),
             1 => self.pause_sleeping_leader(&sleeper, judge),
             2 => self.stop_sleeping_leader(&sleeper, judge),
@@ -83,7 +86,7 @@ impl World {
     }
 
     /// Reports a running member that is awake.
-    fn awake_member(&self, group_id: GroupId) -> Option<String> {
+    pub fn awake_member(&self, group_id: GroupId) -> Option<String> {
         let members = match self.member_nodes(group_id) {
             _ if self.is_kept_awake(group_id) => return None,
             Ok(members) => members,
@@ -228,7 +231,7 @@ impl World {
     }
 
     /// Checks a condition after every event.
-    fn require_within(
+    pub fn require_within(
         &mut self,
         within: Time,
         missing: &dyn Fn(&World) -> Option<String>,

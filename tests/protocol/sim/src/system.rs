@@ -18,7 +18,7 @@ type Body = Box<dyn FnOnce() + Send>;
 /// task takes to start.
 const FIRST_LOOK: Duration = Duration::from_micros(400);
 /// The Unix time at which every world begins.
-const WORLD_BEGINS: Duration = Duration::from_secs(1_800_000_000);
+pub const WORLD_BEGINS: Duration = Duration::from_secs(1_800_000_000);
 
 /// See the module.
 pub struct SimulatedSystem {

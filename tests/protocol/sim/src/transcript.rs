@@ -162,6 +162,7 @@ impl fmt::Display for Observation<'_> {
                 write!(f, "call {call} through the client at {place}: {operation}")
             }
             Observation::Keyed { call, key, .. } => write!(f, "call {call} has the key {key}"),
+            Observation::KeyGenerated { call, .. } => write!(f, "call {call} has a generated key"),
             Observation::Reached { call, group_id } => write!(f, "call {call} is for {group_id}"),
             Observation::Queried { call, place, group_id, applied, value } => {
                 write!(f, "{place} answers query {call} of {group_id} at {applied} with {value}")

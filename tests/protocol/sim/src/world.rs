@@ -13,6 +13,7 @@ use crate::behaviour::{Behaviour, MachineShape};
 use crate::budget::OPERATED_GROUPS;
 use crate::catalog::{CATALOG, IDS, Ledger};
 use crate::client::{Caller, Load, Running as RunningGroup, Target};
+use crate::evaluation::EVALUATING_EVERY;
 use crate::event::{Event, MS, RunId, SECOND, Time};
 use crate::hub::Hub;
 use crate::linked_files::LinkedFiles;
@@ -24,6 +25,7 @@ use crate::object_store::{CalledStore, ObjectStore};
 use crate::observation::{Judge, Observation, Place, Violation};
 use crate::operator::{Recoveries, SharedNotes, is_poison};
 use crate::random::Random;
+use crate::registers::Payload;
 use crate::report::Report;
 use crate::settings::{
     CATALOG_SEEDS, CROWDED_SEEDS, Fault, ON_DISK_STORE_SEEDS, OUTLIVING_SEEDS, STORE_SEEDS,
@@ -51,6 +53,8 @@ pub struct World {
     pub stores: Option<StoreClients>,
     /// Set in a catalog world.
     pub ledger: Option<Ledger>,
+    /// Set in a world that evaluates: draws how a catalog's groups do.
+    pub evaluations: Option<Random>,
     pub swarm: Swarm,
     /// The rates that a skewed clock may have, in millionths.
     pub clock_rates: RangeInclusive<u64>,
@@ -176,6 +180,7 @@ impl World {
             groups,
             stores: None,
             ledger: None,
+            evaluations: None,
             swarm,
             clock_rates: 700_000..=1_400_000,
             archive: ObjectStore::new(Random::new(random.next())),
@@ -214,6 +219,17 @@ impl World {
         }
         if settings.state_mib == 0 && settings.seed <= CATALOG_SEEDS {
             world.give_schedules(&mut Random::new(settings.seed ^ 0xbac));
+        }
+        let can_evaluate = world.stores.is_none() && !world.has_large_state();
+        if can_evaluate
+            && settings.seed % EVALUATING_EVERY == 0
+            && world.swarm.allows(Fault::Evaluation)
+        {
+            world.give_evaluation(Random::new(settings.seed ^ 0xe7a1));
+            if settings.seed > WITNESS_SEEDS && world.has(Fault::IdempotencyKey) {
+                let groups = world.groups.iter_mut().map(|plan| &mut plan.options);
+                world.caller.use_keys(&mut world.random, groups);
+            }
         }
         world.begin(random.between(2, 6) as usize);
         world
@@ -442,10 +458,14 @@ impl World {
             files,
             hosted: None,
             activity: Default::default(),
+            alarm: Default::default(),
         };
         let started = match &self.stores {
             Some(stores) => stores.start(&running.node, options, machine),
-            None => running.node.start_group(options, libraft::Machine::deferred(machine)),
+            None => {
+                let machine = libraft::Machine::deferred(machine);
+                running.node.start_group(options, machine.with_call_identity(Payload::identity))
+            }
         };
         match started {
             Ok(group) => {

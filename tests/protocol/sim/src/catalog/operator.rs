@@ -352,6 +352,9 @@ impl World {
             spec.members.iter().map(|id| *id as usize - 1).collect()
         };
         let mut plan = Plan::drawn(&mut self.random, at, self.nodes.len());
+        if let Some(random) = &mut self.evaluations {
+            plan.draw_evaluation(random, 0);
+        }
         // As in the catalog's own group, which decides for all.
         plan.options.refuse_emptied_nodes = false;
         // The catalog may still list the earlier directory of an emptied node.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use libraft::catalog::{CatalogGroup, GroupFactory};
 use libraft::internals::ids::GroupId;
-use libraft::machine::{MachineError, MachineKind, MachineResult, Request, RequestHandler};
+use libraft::machine::{Alarm, MachineError, MachineKind, MachineResult, Request, RequestHandler};
 use libraft::{GroupOptions, Machine};
 
 use super::{Ledger, alias_of};
@@ -66,6 +66,14 @@ impl RequestHandler for Watched {
 
     fn restores_asynchronously(&self) -> bool {
         false
+    }
+
+    fn evaluates_from(&self) -> Option<u64> {
+        self.machine.evaluates_from()
+    }
+
+    fn alarm(&self) -> Option<Alarm> {
+        self.machine.alarm()
     }
 
     fn handle(&mut self, request: Request) {
@@ -175,6 +183,7 @@ impl Program {
             files: None,
             hosted: None,
             activity: Default::default(),
+            alarm: Default::default(),
         };
         (options, Machine::deferred(Watched { machine, _alive: alive }))
     }

@@ -1,17 +1,20 @@
 //! Every call completes exactly once, with the correct result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use libraft::internals::error::{Code, Outcome};
 use libraft::internals::ids::{GroupId, Index, Term};
-use libraft::machine::AppliedEntry;
+use libraft::machine::{AppliedEntry, MachineKind};
+use libraft::store::Command;
 use libraft::{Completion, Error};
 
 use super::commits::Commits;
 use super::histories::{Histories, History};
 use super::linearizability::Operation as Timed;
+use super::logs::Logs;
 use super::machines::Machines;
 use super::{Verdict, broken};
+use crate::effect::{self, refused_in};
 use crate::observation::{Answer, CallId, Operation, Place, Violation, WorldTime};
 use crate::registers::Payload;
 
@@ -35,6 +38,14 @@ pub struct Calls {
     /// the key of each.
     by_key: BTreeMap<u64, Vec<(CallId, WorldTime)>>,
     keys: BTreeMap<CallId, u64>,
+    /// The calls with a generated key, and until when their group must remember it.
+    generated_keys: BTreeMap<CallId, WorldTime>,
+    /// Where `evaluate` has refused a swap, as far as a caller was told.
+    refusals: BTreeMap<(History, CallId), Index>,
+    /// The last swap of each replica that has taken effect, of those that are never repeated.
+    last_in_order: BTreeMap<(Place, History), CallId>,
+    /// The groups with a state on disk, which is not given its entries again at a start.
+    on_disk: BTreeSet<GroupId>,
 }
 
 /// Where a swap took effect, and what it replaced.
@@ -114,9 +125,18 @@ impl Calls {
     }
 
     pub fn keyed(&mut self, call: CallId, key: u64, now: WorldTime, window_ms: u64) {
-        // A skewed clock runs at up to 140% of the speed.
-        self.by_key.entry(key).or_default().push((call, now + window_ms * 10 / 14));
+        self.by_key.entry(key).or_default().push((call, remembered_until(now, window_ms)));
         self.keys.insert(call, key);
+    }
+
+    pub fn key_generated(&mut self, call: CallId, now: WorldTime, window_ms: u64) {
+        self.generated_keys.insert(call, remembered_until(now, window_ms));
+    }
+
+    pub fn opened(&mut self, group_id: GroupId, kind: MachineKind) {
+        if kind == MachineKind::OnDisk {
+            self.on_disk.insert(group_id);
+        }
     }
 
     /// The other calls with the idempotency key of this one.
@@ -125,22 +145,90 @@ impl Calls {
         calls.filter(move |(other, _)| *other != call)
     }
 
+    /// Those of them that count as the same call.
+    fn repeated_by(&self, call: CallId) -> impl Iterator<Item = CallId> {
+        let others = self.with_same_key(call).map(|(other, _)| *other);
+        others.filter(move |other| Payload::is_alike(call) && Payload::is_alike(*other))
+    }
+
+    /// The histories that may answer a call.
+    fn reachable(&self, call: CallId, histories: &Histories) -> Vec<History> {
+        let Some(known) = self.calls.get(&call) else { return Vec::new() };
+        if known.history.group_id == NO_GROUP {
+            return histories.every().collect();
+        }
+        let own_history = histories.of(known.place, known.history.group_id);
+        let all = histories.all(known.history.group_id);
+        all.filter(|it| known.routed.is_some() || *it == own_history).collect()
+    }
+
+    /// Whether the key of a call may have expired, and its result with it.
+    fn may_have_expired(&self, call: CallId, now: WorldTime) -> bool {
+        let given = self.keys.get(&call).map(|key| &self.by_key[key][0].1);
+        given.or(self.generated_keys.get(&call)).is_some_and(|until| now >= *until)
+    }
+
+    /// Checks the errors that an idempotency key causes.
+    pub fn require_key_error(&self, call: CallId, error: &Error, now: WorldTime) -> Verdict {
+        let is_true = match error.code {
+            Code::IdempotencyConflict => {
+                self.with_same_key(call).count() > self.repeated_by(call).count()
+            }
+            Code::AlreadyApplied => {
+                self.calls.get(&call).is_some_and(|it| self.on_disk.contains(&it.history.group_id))
+                    || self.may_have_expired(call, now)
+            }
+            _ => true,
+        };
+        if is_true {
+            return Ok(());
+        }
+        broken("idempotency key", || format!("call {call} has no reason for {error:?}"))
+    }
+
+    /// A refusal is that of a committed batch, and no other run of its request takes effect.
+    fn require_refused(
+        &mut self,
+        call: CallId,
+        message: &str,
+        histories: &Histories,
+        (commits, logs): (&Commits, &Logs),
+    ) -> Verdict {
+        let (first, index) = refused_in(message).unwrap_or_default();
+        let is_own = first == call || self.repeated_by(call).any(|other| other == first);
+        let is_committed = |history: &History| {
+            let at = commits.position(*history, index);
+            let entry = at.and_then(|at| logs.entries(*history)?.get(at));
+            entry.is_some_and(|entry| entry.has_refusal(message))
+        };
+        let history = self.reachable(call, histories).into_iter().rfind(is_committed);
+        let (Some(history), true) = (history, is_own) else {
+            return broken("completion", || {
+                format!("call {call} is refused with '{message}', which is not committed for it")
+            });
+        };
+        self.reached(first, history)?;
+        let earlier = self.refusals.insert((history, first), index);
+        let effect = self.effects.get(&(history, first));
+        if effect.is_none() && earlier.is_none_or(|earlier| earlier == index) {
+            return Ok(());
+        }
+        broken("applied call", || {
+            format!("call {first} is refused at {index}, and has {earlier:?} and {effect:?} too")
+        })
+    }
+
     /// Whether `answer` is that of another call with the same key.
     fn is_repetition(&self, call: CallId, answer: &Answer, histories: &Histories) -> bool {
-        let Some(known) = self.calls.get(&call) else { return false };
         let is_first = |effect: &Effect| match answer {
             Answer::Value(value, first) => *effect == (first.index, first.term, *value),
             Answer::Routed(value) => effect.2 == *value,
             Answer::Failed(error) => error.code == Code::AlreadyApplied,
             Answer::Done(_) => false,
         };
-        let own_history = histories.of(known.place, known.history.group_id);
-        let all = histories.all(known.history.group_id);
-        let mut reachable =
-            all.into_iter().filter(|it| known.routed.is_some() || *it == own_history);
-        reachable.any(|history| {
+        self.reachable(call, histories).into_iter().any(|history| {
             let explains = |call| self.effects.get(&(history, call)).is_some_and(is_first);
-            !explains(call) && self.with_same_key(call).any(|(other, _)| explains(*other))
+            !explains(call) && self.repeated_by(call).any(explains)
         })
     }
 
@@ -224,8 +312,11 @@ impl Calls {
         call: CallId,
         answer: &Answer,
         (now, histories): (Moment, &Histories),
-        (machines, commits): (&Machines, &Commits),
+        (machines, commits, logs): (&Machines, &Commits, &Logs),
     ) -> Verdict {
+        if let Answer::Failed(Error { code: Code::EntryRefused, message, .. }) = answer {
+            self.require_refused(call, message, histories, (commits, logs))?;
+        }
         let is_repetition = self.is_repetition(call, answer, histories);
         let (known, effect) = self.end(call, histories)?;
         let is_seen =
@@ -270,7 +361,10 @@ impl Calls {
                     known.outcome = KnownOutcome::Unknown;
                     known.require_unknown(call, error)
                 }
-                Outcome::Applied if error.code == Code::AlreadyApplied && is_seen => {
+                Outcome::Applied
+                    if error.code == Code::EntryRefused
+                        || error.code == Code::AlreadyApplied && is_seen =>
+                {
                     known.outcome = KnownOutcome::Done;
                     Ok(())
                 }
@@ -282,15 +376,34 @@ impl Calls {
     }
 
     /// Records the first time that any state machine applies this entry.
-    pub fn took_effect(
+    pub fn applied(
         &mut self,
         history: History,
         entry: &AppliedEntry,
         result: u64,
         now: WorldTime,
     ) -> Verdict {
+        if let Some(effect) = effect::Effect::decode(&entry.data) {
+            for (swap, replaced) in effect.swaps {
+                self.took_effect(history, entry, (Some(swap), replaced), now)?;
+            }
+            return Ok(());
+        }
+        // A wake-up has no caller, and the commands of a store have rules of their own.
+        if entry.data.is_empty() || Command::decode(&entry.data).is_ok() {
+            return Ok(());
+        }
+        self.took_effect(history, entry, (Payload::decode(&entry.data), result), now)
+    }
+
+    fn took_effect(
+        &mut self,
+        history: History,
+        entry: &AppliedEntry,
+        (payload, result): (Option<Payload>, u64),
+        now: WorldTime,
+    ) -> Verdict {
         let group_id = history.group_id;
-        let payload = Payload::decode(&entry.data);
         payload.map_or(Ok(()), |payload| self.reached(payload.call, history))?;
         let known = payload.and_then(|payload| self.calls.get_mut(&payload.call));
         let (Some(payload), Some(known)) = (payload, known) else {
@@ -308,7 +421,8 @@ impl Calls {
                 )
             });
         }
-        if let Some((index, ..)) = self.effects.get(&(history, call)) {
+        let applied_at = self.effects.get(&(history, call)).map(|(index, ..)| index);
+        if let Some(index) = applied_at.or(self.refusals.get(&(history, call))) {
             return broken("applied call", || {
                 format!(
                     "call {call} is applied twice in group {group_id}: at {index} and at {}",
@@ -330,7 +444,24 @@ impl Calls {
         if let Some(routed) = &mut known.routed {
             routed.seen.push((history, effect));
         }
+        self.require_order(call, history)?;
         self.require_new_key(call, history, now)
+    }
+
+    /// The swaps of a replica take effect in the order of their calls. One with a key may be
+    /// repeated later.
+    fn require_order(&mut self, call: CallId, history: History) -> Verdict {
+        let Call { place, ref routed, .. } = self.calls[&call];
+        let has_key = self.keys.contains_key(&call) || self.generated_keys.contains_key(&call);
+        if routed.is_some() || has_key || !self.pending.contains_key(&call) {
+            return Ok(());
+        }
+        match self.last_in_order.insert((place, history), call) {
+            Some(later) if later > call => broken("order", || {
+                format!("call {call} of {place} takes effect after call {later} in {history}")
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// No two swaps with one key take effect within its window, also across a restore.
@@ -463,8 +594,13 @@ impl Call {
         let index = completion.index;
         let term = completion.term;
         let reached = machines.reached(self.place, self.history);
+        let is_of_that_run = machines
+            .token(self.history, index)
+            .is_none_or(|token| completion.result.ends_with(&token.to_le_bytes()));
         let is_true = match self.operation {
-            Operation::Swap { .. } => effect == Some((index, term, value)) && index <= reached,
+            Operation::Swap { .. } => {
+                effect == Some((index, term, value)) && index <= reached && is_of_that_run
+            }
             Operation::Read { .. } => term == 0,
             Operation::Other(_) => false,
         };
@@ -492,6 +628,11 @@ impl Call {
             format!("call {call} completes with {}, and {committed} is committed", completion.index)
         })
     }
+}
+
+/// A skewed clock runs at up to 140% of the speed.
+fn remembered_until(called_at: WorldTime, window_ms: u64) -> WorldTime {
+    called_at + window_ms * 10 / 14
 }
 
 /// A read reflects every write that was acknowledged before it began, in any register.

@@ -186,7 +186,7 @@ impl Commits {
         let group = self.groups.entry(history).or_default();
         group.terms.extend((kept + 1..=log.last).filter_map(|index| log.term_at(index)));
         for entry in entries.iter().filter(|entry| entry.index > kept) {
-            if let Some(key_use) = KeyUse::of(entry) {
+            for key_use in KeyUse::all_of(entry) {
                 group.keys.follow(entry.index, key_use);
             }
         }
@@ -363,7 +363,9 @@ impl Commits {
             };
             let at = Position { index, term };
             group.terms.push(term);
-            if let Some(key_use) = logs.entries(history).and_then(|it| it.get(at)?.key_use) {
+            let known = logs.entries(history).and_then(|entries| entries.get(at));
+            for &key_use in known.iter().flat_map(|known| &known.key_uses) {
+                group.keys.require_decided(index, key_use)?;
                 group.keys.follow(index, key_use);
             }
             if let Some(EntryKind::Configuration(electorate)) = kind(logs.entries(history), at) {

@@ -5,7 +5,9 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use libraft::internals::ids::{Index, Term};
-use libraft::internals::replica::{ConfChange, Membership, ProposalId, key_of};
+use libraft::internals::replica::{
+    BatchEntry, ConfChange, EntryContent, Membership, RequestAnswer,
+};
 use raft::eraftpb::{Entry, EntryType};
 
 use super::configuration::Electorate;
@@ -14,7 +16,7 @@ use super::keys::KeyUse;
 use super::state::Position;
 use super::{Verdict, broken};
 use crate::observation::Place;
-use crate::registers::Payload;
+use crate::registers::is_unchecked;
 
 /// What an entry is for.
 #[derive(Clone, Debug)]
@@ -22,7 +24,7 @@ pub enum EntryKind {
     /// Affects no state: the empty entry of a new leader, or an entry that the group must skip.
     Empty,
     /// The payload is passed to the state machine.
-    Payload(Bytes),
+    Payload { data: Bytes, time_ms: u64, is_effect: bool },
     /// The voters from this entry on.
     Configuration(Rc<Electorate>),
 }
@@ -36,10 +38,18 @@ pub struct KnownEntry {
     data: Bytes,
     context: Bytes,
     pub kind: EntryKind,
-    pub key_use: Option<KeyUse>,
+    pub key_uses: Vec<KeyUse>,
     /// Set if only this place has appended the entry, before its term was durable there, which
     /// happens with a single voter. After a crash the entry may be lost and replaced by another.
     loose_at: Option<Place>,
+}
+
+impl KnownEntry {
+    /// Whether it is a batch that refuses a request with this message.
+    pub fn has_refusal(&self, message: &str) -> bool {
+        let mut requests = BatchEntry::of(&self.data).into_iter().flat_map(|it| it.requests());
+        requests.any(|request| request.answer == RequestAnswer::Refusal(message))
+    }
 }
 
 /// The entries of one group. Each index has only a few: at most one per leader that appended there.
@@ -55,7 +65,7 @@ impl Entries {
 
     /// Whether this entry is passed to state machines, unless its idempotency key prevents that.
     pub fn is_shown(&self, at: Position) -> bool {
-        self.get(at).is_some_and(|known| matches!(known.kind, EntryKind::Payload(_)))
+        self.get(at).is_some_and(|known| matches!(known.kind, EntryKind::Payload { .. }))
     }
 
     pub fn is_configuration(&self, at: Position) -> bool {
@@ -130,7 +140,9 @@ impl Entries {
         previous_term: Term,
         loose_at: Option<Place>,
     ) -> Verdict {
-        let Ok(kind) = kind_of(entry) else {
+        // A copy, because the data may be a slice of a much larger buffer.
+        let data = Bytes::copy_from_slice(&entry.data);
+        let Ok(kind) = kind_of(&Entry { data: data.clone(), ..entry.clone() }) else {
             return broken("log matching", || {
                 format!("group {history} has {entry:?}, which cannot be read")
             });
@@ -144,14 +156,6 @@ impl Entries {
         if self.known.len() <= index {
             self.known.resize_with(index + 1, Vec::new);
         }
-        // A copy, because the data may be a slice of a much larger buffer.
-        let data = Bytes::copy_from_slice(&entry.data);
-        let kind = match kind {
-            EntryKind::Payload(payload) => {
-                EntryKind::Payload(data.slice(data.len() - payload.len()..))
-            }
-            other => other,
-        };
         let entry_type = entry.entry_type;
         let context = entry.context.clone();
         self.known[index].push(KnownEntry {
@@ -161,7 +165,7 @@ impl Entries {
             data,
             context,
             kind,
-            key_use: KeyUse::of(entry),
+            key_uses: KeyUse::all_of(entry),
             loose_at,
         });
         Ok(())
@@ -173,13 +177,17 @@ fn kind_of(entry: &Entry) -> libraft::Result<EntryKind> {
         let (_, membership) = ConfChange::from_bytes(&entry.data)?;
         return Ok(EntryKind::Configuration(Rc::new(Electorate::of(&membership))));
     }
-    // A proposal without a key never begins with 0, which marks a leader's own entries.
-    if entry.data.first().is_none_or(|first| *first == 0) && key_of(entry).is_none() {
+    let (data, time_ms, is_effect) = match EntryContent::of(entry) {
+        EntryContent::Command(it) => (entry.data.slice(it.head_bytes..), it.time_ms, false),
+        EntryContent::Batch(it) if !it.effect.is_empty() => {
+            (entry.data.slice_ref(it.effect), it.time_ms, true)
+        }
+        _ => return Ok(EntryKind::Empty),
+    };
+    if is_unchecked(&data) {
         return Ok(EntryKind::Empty);
     }
-    let id_bytes = ProposalId::read(&entry.data).map_or(0, |(_, bytes)| bytes);
-    let payload = entry.data.slice(id_bytes..);
-    Ok(if Payload::is_poison(&payload) { EntryKind::Empty } else { EntryKind::Payload(payload) })
+    Ok(EntryKind::Payload { data, time_ms, is_effect })
 }
 
 /// The voters of the membership in a record.

@@ -85,6 +85,11 @@ impl Histories {
         (0..=self.newest(group_id).number).map(move |number| History { group_id, number })
     }
 
+    /// The histories of all groups.
+    pub fn every(&self) -> impl Iterator<Item = History> {
+        self.counts.keys().flat_map(|group_id| self.all(*group_id))
+    }
+
     pub fn all_of(&self, place: Place) -> impl Iterator<Item = History> + '_ {
         self.of_replicas.range((place, 0)..=(place, GroupId::MAX)).map(|(_, history)| *history)
     }

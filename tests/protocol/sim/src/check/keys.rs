@@ -5,19 +5,40 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use libraft::internals::ids::Index;
-use libraft::internals::replica::{EntryKey, KeyTick, key_of};
+use libraft::internals::replica::{EntryContent, EntryKey, KeyTick, RequestAnswer};
 use raft::eraftpb::Entry;
+
+use super::{Verdict, broken};
 
 /// What an entry means to the keys.
 #[derive(Clone, Copy, Debug)]
 pub enum KeyUse {
     Key(EntryKey),
     Tick(KeyTick),
+    /// The leader has let `evaluate` answer a request with this key.
+    Evaluated(EntryKey),
+    /// It has taken a request for a repetition of one in the entry at this index.
+    Repeated(EntryKey, Index),
 }
 
 impl KeyUse {
-    pub fn of(entry: &Entry) -> Option<KeyUse> {
-        key_of(entry).map(KeyUse::Key).or(KeyTick::of(entry).map(KeyUse::Tick))
+    pub fn all_of(entry: &Entry) -> Vec<KeyUse> {
+        match EntryContent::of(entry) {
+            EntryContent::Command(command) => Vec::from_iter(command.key.map(KeyUse::Key)),
+            EntryContent::Tick(tick) => vec![KeyUse::Tick(tick)],
+            EntryContent::Batch(batch) => {
+                batch.requests().filter_map(|it| KeyUse::of_request(it.key?, it.answer)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn of_request(key: EntryKey, answer: RequestAnswer<'_>) -> Option<KeyUse> {
+        match answer {
+            RequestAnswer::Result(_) | RequestAnswer::Refusal(_) => Some(KeyUse::Evaluated(key)),
+            RequestAnswer::Repetition(first) => Some(KeyUse::Repeated(key, first.index)),
+            RequestAnswer::Rejection(..) => None,
+        }
     }
 }
 
@@ -40,14 +61,28 @@ impl ReferenceKeys {
     pub fn follow(&mut self, index: Index, key_use: KeyUse) {
         self.uses.push((index, key_use));
         match key_use {
-            KeyUse::Key(key) if self.is_new(key) => {
-                self.keys.insert(key.id, (key.sequence, index));
-            }
-            KeyUse::Key(_) => {
+            KeyUse::Key(key) if !self.is_new(key) => {
                 self.withheld.insert(index);
             }
+            KeyUse::Key(key) | KeyUse::Evaluated(key) => {
+                self.keys.insert(key.id, (key.sequence, index));
+            }
+            KeyUse::Repeated(..) => {}
             KeyUse::Tick(tick) => self.tick(index, tick),
         }
+    }
+
+    /// A leader decides on the keys of its requests as every member does on those of commands.
+    pub fn require_decided(&self, index: Index, key_use: KeyUse) -> Verdict {
+        let is_right = match key_use {
+            KeyUse::Evaluated(key) => self.is_new(key),
+            KeyUse::Repeated(key, first) => self.keys.get(&key.id) == Some(&(key.sequence, first)),
+            KeyUse::Key(_) | KeyUse::Tick(_) => true,
+        };
+        if is_right {
+            return Ok(());
+        }
+        broken("idempotency key", || format!("the keys before entry {index} rule out {key_use:?}"))
     }
 
     /// The keys as they were at an index.

@@ -12,6 +12,7 @@ use super::histories::History;
 use super::logs::Logs;
 use super::state::Position;
 use super::{Verdict, broken};
+use crate::effect::Effect;
 use crate::observation::{Place, Violation};
 use crate::registers::Registers;
 
@@ -86,6 +87,13 @@ impl Machines {
     /// The highest index that any state machine of a place has reached.
     pub fn reached(&self, place: Place, history: History) -> Index {
         self.reached.get(&(place, history)).copied().unwrap_or(0)
+    }
+
+    /// The token of the effect at an index, if an effect was applied there.
+    pub fn token(&self, history: History, index: Index) -> Option<u64> {
+        let entries = &self.groups.get(&history)?.entries;
+        let position = entries.binary_search_by_key(&index, |entry| entry.index).ok()?;
+        Effect::decode(&entries[position].data).map(|effect| effect.token)
     }
 
     pub fn all_ended(&mut self, place: Place) {
@@ -339,8 +347,10 @@ fn require_next(
     }
     let committed = commits.position(history, index);
     let known = committed.and_then(|at| logs.entries(history)?.get(at));
-    let is_that =
-        |kind: &EntryKind| matches!(kind, EntryKind::Payload(payload) if *payload == entry.data);
+    let is_that = |kind: &EntryKind| {
+        matches!(kind, EntryKind::Payload { data, time_ms, is_effect }
+            if (data, *time_ms, *is_effect) == (&entry.data, entry.time_ms, entry.is_effect))
+    };
     if committed.is_some_and(|at| at.term == entry.term)
         && known.is_some_and(|known| is_that(&known.kind))
     {

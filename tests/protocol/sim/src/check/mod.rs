@@ -9,10 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use libraft::internals::ids::{GroupId, Index, NodeId};
 use libraft::internals::log::{HardState, Lsn, Record};
-use libraft::store::Command;
 use raft::eraftpb::EntryType;
 
-use crate::observation::{Held, Judge, Observation, Place, Violation, WorldTime};
+use crate::observation::{Answer, Held, Judge, Observation, Place, Violation, WorldTime};
 
 mod calls;
 mod commits;
@@ -271,7 +270,8 @@ impl Checks {
             {
                 broken("witness", || format!("{place} is a witness, and calls its state machine"))
             }
-            Observation::MachineOpened { place, group_id, applied, .. } => {
+            Observation::MachineOpened { place, group_id, kind, applied } => {
+                self.calls.opened(group_id, kind);
                 self.ended(place, group_id);
                 self.machines.ended(place, group_id);
                 let foreign = self.foreign_states.get(&(place, group_id)).copied();
@@ -285,12 +285,7 @@ impl Checks {
                 let is_first =
                     self.machines.applied(place, history, entry, (result, hash), known)?;
                 self.logs.applied(history, Position { index: entry.index, term: entry.term });
-                // The commands of a store have rules of their own.
-                if is_first && Command::decode(&entry.data).is_err() {
-                    self.calls.took_effect(history, entry, result, now)
-                } else {
-                    Ok(())
-                }
+                if is_first { self.calls.applied(history, entry, result, now) } else { Ok(()) }
             }
             Observation::Saved { place, group_id, applied, hash, ref content } => {
                 self.transfers.saved(place, group_id, applied);
@@ -324,9 +319,12 @@ impl Checks {
                 self.calls.queried(*call, self.histories.of(*place, *group_id), *applied, *value)
             }
             Observation::Refused { call, error } => self.calls.refused(*call, error, now.1),
-            Observation::Completed { call, answer } => {
-                self.calls.completed(*call, answer, now, (&self.machines, &self.commits))
-            }
+            Observation::Completed { call, answer } => self.calls.completed(
+                *call,
+                answer,
+                now,
+                (&self.machines, &self.commits, &self.logs),
+            ),
             _ => Ok(()),
         }
     }
@@ -448,6 +446,10 @@ impl Judge for Checks {
             | Observation::Applied { .. }
             | Observation::Saved { .. }
             | Observation::Restored { .. } => self.of_machine(observation, now),
+            Observation::Completed { call, answer: Answer::Failed(error) } => {
+                self.calls.require_key_error(*call, error, now)?;
+                self.of_client(observation)
+            }
             Observation::Called { .. }
             | Observation::Routed { .. }
             | Observation::Reached { .. }
@@ -456,6 +458,10 @@ impl Judge for Checks {
             | Observation::Completed { .. } => self.of_client(observation),
             Observation::Keyed { call, key, window_ms } => {
                 self.calls.keyed(*call, *key, now, *window_ms);
+                Ok(())
+            }
+            Observation::KeyGenerated { call, window_ms } => {
+                self.calls.key_generated(*call, now, *window_ms);
                 Ok(())
             }
             Observation::ClockJumped { .. } => {

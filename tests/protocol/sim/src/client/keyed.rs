@@ -40,6 +40,7 @@ impl Caller {
             0 => return options,
             1..=3 => {
                 self.hub.count("keys: generated");
+                run.observe(move |see| see(&Observation::KeyGenerated { call, window_ms }));
                 return options.with_idempotent(true);
             }
             4 | 5 if count > 0 => count + 1 - self.hub.core().random.skewed(1, count),

@@ -141,6 +141,9 @@ impl World {
     /// itself as leader.
     fn skip(&self, group: usize, index: Index) {
         let group_id = self.groups[group].options.group_id;
+        if self.hub.core().keeps_poison(group_id) {
+            return;
+        }
         for asked in (0..self.nodes.len()).filter_map(|node| self.ask(node, group_id)) {
             let hub = self.hub.clone();
             let formation = asked.status.formation;

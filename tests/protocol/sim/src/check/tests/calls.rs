@@ -1,8 +1,11 @@
 use libraft::internals::ids::RaftId;
+use libraft::internals::replica::{BatchEntry, RequestAnswer};
+use libraft::machine::Refusal;
 use libraft::{Code, Completion, Error, Outcome};
 
 use super::trial::{empty, membership};
 use super::*;
+use crate::effect::refusal_of;
 use crate::observation::{Answer, Operation};
 
 const SWAP: Operation = Operation::Swap { key: 1, value: 10 };
@@ -236,4 +239,52 @@ fn many_reads_at_the_same_time_are_explained_quickly() {
         }
     }
     trial.finish().unwrap();
+}
+
+#[test]
+fn the_swaps_of_a_replica_take_effect_in_the_order_of_their_calls() {
+    let mut trial = Trial::begun();
+    trial.lead(1, 2);
+    trial.call(1, 0, SWAP).unwrap();
+    trial.call(1, 1, Operation::Swap { key: 1, value: 11 }).unwrap();
+    trial.replicate(1, &[2, 3], &[entry(2, 2, 1, 1, 11), entry(3, 2, 0, 1, 10)]);
+    trial.apply(1, 2).unwrap();
+    breaks("order", trial.apply(1, 3));
+}
+
+#[test]
+fn a_refusal_is_that_of_a_committed_batch() {
+    let batch = || {
+        let mut trial = Trial::begun();
+        trial.lead(1, 2);
+        trial.call(1, 0, SWAP).unwrap();
+        let message = refusal_of(0, 2, 7);
+        let data = BatchEntry::encode(1, b"", &[(&[1, 1, 1], RequestAnswer::Refusal(&message))]);
+        let batch = raft::eraftpb::Entry { data, ..empty(2, 2) };
+        trial.replicate(1, &[2, 3], &[batch, entry(3, 2, 0, 1, 10)]);
+        trial
+    };
+    let refused = |token| Answer::Failed(Refusal::new(refusal_of(0, 2, token)).into());
+    breaks("completion", batch().complete(0, refused(7)));
+    let mut trial = batch();
+    trial.commit(1, 2).unwrap();
+    breaks("completion", trial.complete(0, refused(8)));
+    let mut trial = batch();
+    trial.commit(1, 2).unwrap();
+    trial.complete(0, refused(7)).unwrap();
+    breaks("applied call", trial.apply(1, 3));
+}
+
+#[test]
+fn a_key_conflicts_only_with_a_call_of_other_bytes() {
+    let conflict = |other| {
+        let mut trial = Trial::begun();
+        for call in [other, 1] {
+            trial.call(1, call, SWAP).unwrap();
+            trial.see(Observation::Keyed { call, key: 1, window_ms: 1_000 }).unwrap();
+        }
+        trial.complete(1, Answer::Failed(Error::rejected(Code::IdempotencyConflict, "")))
+    };
+    conflict(5).unwrap();
+    breaks("idempotency key", conflict(2));
 }

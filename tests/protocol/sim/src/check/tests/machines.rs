@@ -65,7 +65,7 @@ fn a_machine_is_shown_the_entry_of_the_log() {
     let mut trial = begun();
     let shown = |index, term| {
         let data = Payload { call: 0, key: 1, value: 10 }.encode(3);
-        AppliedEntry { index, term, machine_version: 0, data }
+        AppliedEntry { term, ..AppliedEntry::new(index, data) }
     };
     breaks("state", trial.applies(2, &shown(3, 1), 0, 0));
     trial.apply(3, 3).unwrap();
@@ -82,7 +82,7 @@ fn all_machines_come_to_the_same_results_and_states() {
         trial.apply(2, 3).unwrap();
         let right = trial.registers(2).clone();
         let data = Payload { call: 0, key: 1, value: 10 }.encode(3);
-        let entry = AppliedEntry { index: 3, term: 2, machine_version: 0, data };
+        let entry = AppliedEntry { term: 2, ..AppliedEntry::new(3, data) };
         trial.applies(3, &entry, 0, right.hash).unwrap();
         trial.open_machine(3, 0).unwrap();
         breaks("state", trial.applies(3, &entry, result, right.hash ^ hash));

@@ -238,7 +238,7 @@ impl Trial {
         let registers = &mut self.node(node).registers;
         let result = registers.apply(index, term, &data);
         let hash = registers.hash;
-        self.applies(node, &AppliedEntry { index, term, machine_version: 0, data }, result, hash)?;
+        self.applies(node, &AppliedEntry { term, ..AppliedEntry::new(index, data) }, result, hash)?;
         self.saved(node, index, hash)
     }
 
