@@ -383,7 +383,9 @@ pub enum BenchRows {
 pub enum BenchMode {
     /// Each completion makes the next call. The state machine and the completions are ordinary ones
     Default,
-    /// The same, but both are quick, as in the modes below
+    /// The same, but the state machine evaluates, and its effect holds the requests
+    Evaluate,
+    /// Like default, but both are quick, as in the modes below
     Callback,
     /// One thread waits for each call. Only with 1 in flight
     Thread,

@@ -15,7 +15,9 @@ use libraft::Bytes;
 use libraft::internals::control::{ControlAnswer, ControlRequest, ControlSession};
 use libraft::internals::directory::Mark;
 use libraft::internals::disk::FileSystem;
-use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
+use libraft::machine::{
+    AppliedEntry, Batch, Evaluation, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
+};
 use libraft::{CheckpointStore, Group, GroupOptions, InitialMember, Node, NodeOptions};
 use page::{documented, without_numbers};
 use serde_json::Value;
@@ -1013,4 +1015,54 @@ fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_continues() {
     for node_id in 1..=3 {
         cluster.until_healthy(node_id);
     }
+}
+
+/// Each request is its own effect.
+struct Effects<M>(M);
+
+impl<M: StateMachine> StateMachine for Effects<M> {
+    fn evaluates_from(&self) -> Option<u64> {
+        Some(1)
+    }
+
+    fn evaluate(&self, batch: &Batch) -> MachineResult<Evaluation> {
+        Ok(Evaluation::new(vec![Ok(Bytes::new())], batch.requests[0].clone()))
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        self.0.apply(entries)
+    }
+
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        self.0.save_snapshot(writer)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        self.0.restore_snapshot(reader)
+    }
+}
+
+#[test]
+fn skip_first_says_how_many_effects_it_voids() {
+    let mut cluster = Cluster::with_election_ticks("voided", 10);
+    for (node_id, (node, group)) in (1..).zip(&mut cluster.members) {
+        group.stop().wait().expect("it stops");
+        let options = GroupOptions { group_id: 7, machine_version: 1, ..GroupOptions::default() };
+        let started = match node_id {
+            1 => node.start_group(options, Effects(Machine)),
+            _ => node.start_group(options, Effects(Picky)),
+        };
+        *group = started.expect("the group starts");
+    }
+    let group = &cluster.members[0].1;
+    while group.status().expect("the group runs").machine_version < 1 {
+        group.read_index().timeout(TIMEOUT).wait().expect("it has a leader");
+    }
+    let propose = |data| group.propose(data).timeout(TIMEOUT).wait().expect("node 1 applies it");
+    let index = propose("poison").index;
+    propose("first");
+    propose("second");
+    let said = cluster.refused(1, &["skip", "--index", &index.to_string()]);
+    let count = format!("computed from entry {index}, and are lost with it: 2.");
+    assert!(said.contains(&count) && said.ends_with("nothing was changed\n"), "{said}");
 }

@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::text::{Text, camel_case};
 
+/// The name of a point in time. It stays a number in every language, as in an entry and a batch.
+pub const UNIX_TIME: &str = "time_ms";
+
 /// The names that error messages use, besides those of calls and fields.
 const OTHER_NAMES: &[&str] = &[
     "prepare_snapshot",
@@ -259,9 +262,9 @@ impl Field {
         }
     }
 
-    /// Whether the field is a number of milliseconds, which some languages show as a duration.
+    /// Whether the field is a span of milliseconds, which some languages show as a duration.
     pub fn is_milliseconds(&self) -> bool {
-        self.unit() == "ms"
+        self.unit() == "ms" && self.name != UNIX_TIME
     }
 
     /// Default and range, as a sentence for people: "By default 64 MiB; from 1 MiB to 1 GiB."

@@ -30,12 +30,18 @@ pub struct Setup {
     /// The position in `Bench::programs`.
     build: usize,
     transport: BenchTransport,
-    is_quick: bool,
+    /// The value of `BENCH_MACHINE`, and the first version of the protocol that has it.
+    machine: (&'static str, u32),
 }
 
 impl Setup {
     pub fn new(build: usize, transport: BenchTransport, load: &Load) -> Setup {
-        Setup { build, transport, is_quick: load.mode != Mode::Default }
+        let machine = match load.mode {
+            Mode::Default => ("default", 3),
+            Mode::Evaluate => ("evaluate", 4),
+            Mode::Callback | Mode::Thread | Mode::Batch(_) => ("quick", 1),
+        };
+        Setup { build, transport, machine }
     }
 }
 
@@ -45,7 +51,7 @@ pub struct Unsupported;
 
 impl fmt::Display for Unsupported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("this build has only a quick state machine")
+        f.write_str("this build lacks the state machine of this mode")
     }
 }
 
@@ -68,8 +74,7 @@ pub struct Measured {
 impl Cluster {
     /// Starts members on empty directories.
     pub fn start(bench: &Bench, setup: Setup) -> CliResult<Cluster> {
-        let Setup { build, transport, is_quick } = setup;
-        let machine = if is_quick { "quick" } else { "default" };
+        let Setup { build, transport, machine: (machine, version_min) } = setup;
         let name = format!("{transport:?}-{machine}-{build}");
         let folder = Folder::create(&bench.directory.join(name))?;
         let cluster_key = (transport == BenchTransport::Tls).then(libraft::generate_cluster_key);
@@ -81,7 +86,7 @@ impl Cluster {
             command
         });
         let members = Members::start(commands)?;
-        if !is_quick && members.version < 3 {
+        if members.version < version_min {
             return Err(Unsupported.into());
         }
         Ok(Cluster { members, folder })

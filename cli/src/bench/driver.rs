@@ -16,6 +16,8 @@ pub enum Mode {
     /// The completion of each proposal makes the next one. Neither the completions nor the state
     /// machine are quick: this is the path of a program that sets no option.
     Default,
+    /// Like `Default`, but each proposal is a request for `evaluate`.
+    Evaluate,
     /// Like `Default`, but both are quick, as in the remaining modes.
     Callback,
     /// One thread makes the proposals, and waits for each before the next.
@@ -106,7 +108,9 @@ impl BenchRun {
     fn drive(self: &Arc<BenchRun>) -> CliResult<()> {
         match self.load.mode {
             Mode::Thread => self.drive_by_thread(),
-            Mode::Default | Mode::Callback | Mode::Batch(_) => self.drive_by_callbacks(),
+            Mode::Default | Mode::Evaluate | Mode::Callback | Mode::Batch(_) => {
+                self.drive_by_callbacks()
+            }
         }
     }
 
@@ -161,7 +165,7 @@ impl BenchRun {
                         results.map_or_else(Some, |all| all.into_iter().find_map(Result::err));
                     run.completed(begun, failed);
                 }),
-            Mode::Default => self
+            Mode::Default | Mode::Evaluate => self
                 .group
                 .propose(&self.payload)
                 .on_complete(move |result| run.completed(begun, result.err())),
@@ -326,6 +330,7 @@ impl fmt::Display for Mode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Mode::Default => f.write_str("default"),
+            Mode::Evaluate => f.write_str("evaluate"),
             Mode::Callback => f.write_str("callback"),
             Mode::Thread => f.write_str("thread"),
             Mode::Batch(count) => write!(f, "batch-{count}"),
@@ -339,6 +344,7 @@ impl FromStr for Mode {
     fn from_str(name: &str) -> Result<Mode, String> {
         match name {
             "default" => Ok(Mode::Default),
+            "evaluate" => Ok(Mode::Evaluate),
             "callback" => Ok(Mode::Callback),
             "thread" => Ok(Mode::Thread),
             _ => name

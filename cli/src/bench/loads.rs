@@ -33,6 +33,7 @@ pub fn of(kind: BenchRows, options: &BenchOptions) -> Vec<Load> {
         let in_flight = in_flight as usize;
         let possible = modes.iter().filter_map(|mode| match mode {
             BenchMode::Default => Some(Mode::Default),
+            BenchMode::Evaluate => Some(Mode::Evaluate),
             BenchMode::Callback => Some(Mode::Callback),
             BenchMode::Thread => (in_flight == 1).then_some(Mode::Thread),
             BenchMode::Batch => (in_flight >= BATCH).then_some(Mode::Batch(BATCH)),

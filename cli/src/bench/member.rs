@@ -20,6 +20,9 @@
 //! gets as far as to report its version. `BENCH_TICK_MS` sets `tick_ms`, for a member that valgrind
 //! slows down.
 //!
+//! Version 4 has the mode `evaluate`, for `BENCH_MACHINE=evaluate`. An entry then has many
+//! requests, so `applied` prints their number.
+//!
 //! The process exits at the end of its input.
 //!
 //! With `checksum` as its first argument the process is the Rust member in the benchmark that
@@ -31,9 +34,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use libraft::machine::{
-    AppliedEntry, Machine, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
+    AppliedEntry, Batch, Evaluation, Machine, MachineResult, SnapshotReader, SnapshotWriter,
+    StateMachine,
 };
 use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, Role};
 use libraft_rig::bench::Answer;
@@ -43,7 +47,7 @@ use super::driver::{self, Load};
 use crate::result::CliResult;
 
 const GROUP: u64 = 1;
-const PROTOCOL_VERSION: u32 = 3;
+const PROTOCOL_VERSION: u32 = 4;
 pub const MACHINE_VARIABLE: &str = "BENCH_MACHINE";
 
 /// Counts entries. The result of an entry is the count.
@@ -62,13 +66,7 @@ impl StateMachine for Counter {
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let first = self.count;
         self.count += entries.len() as u64;
-        let mut results = Vec::with_capacity(entries.len());
-        let flat: Vec<u8> = (first + 1..=self.count).flat_map(u64::to_le_bytes).collect();
-        let flat = Bytes::from(flat);
-        for position in 0..entries.len() {
-            results.push(flat.slice(position * 8..position * 8 + 8));
-        }
-        Ok(results)
+        Ok(counts(first, self.count).collect())
     }
 
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
@@ -83,6 +81,55 @@ impl StateMachine for Counter {
         self.restores.fetch_add(1, Ordering::Relaxed);
         Ok(read?)
     }
+}
+
+/// Counts requests. The result of a request is the count, and an effect holds the count and all
+/// requests, so the log gets as many bytes as from proposals.
+#[derive(Default)]
+struct RequestCounter {
+    count: Arc<AtomicU64>,
+    restores: Arc<AtomicU64>,
+}
+
+impl StateMachine for RequestCounter {
+    fn evaluates_from(&self) -> Option<u64> {
+        Some(0)
+    }
+
+    fn evaluate(&self, batch: &Batch) -> MachineResult<Evaluation> {
+        let before = self.count.load(Ordering::Relaxed);
+        let after = before + batch.requests.len() as u64;
+        let mut effect = after.to_le_bytes().to_vec();
+        for request in &batch.requests {
+            effect.extend_from_slice(request);
+        }
+        Ok(Evaluation::new(counts(before, after).map(Ok).collect(), effect))
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        for entry in entries {
+            self.count.store(entry.data.as_ref().try_get_u64_le()?, Ordering::Relaxed);
+        }
+        Ok(vec![Bytes::new(); entries.len()])
+    }
+
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(writer.write_all(&self.count.load(Ordering::Relaxed).to_le_bytes())?)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        let mut count = [0; 8];
+        reader.read_exact(&mut count)?;
+        self.count.store(u64::from_le_bytes(count), Ordering::Relaxed);
+        self.restores.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+}
+
+/// The numbers after `before`, up to `after`, in one allocation.
+fn counts(before: u64, after: u64) -> impl Iterator<Item = Bytes> {
+    let flat = Bytes::from_iter((before + 1..=after).flat_map(u64::to_le_bytes));
+    (0..flat.len() / 8).map(move |position| flat.slice(position * 8..position * 8 + 8))
 }
 
 pub fn run(arguments: &[String]) -> CliResult<()> {
@@ -105,9 +152,13 @@ pub fn run(arguments: &[String]) -> CliResult<()> {
     let checksum = Checksum::default();
     let totals = checksum.totals();
     let restores = Arc::new(AtomicU64::new(0));
-    let is_quick = std::env::var_os(MACHINE_VARIABLE).is_none_or(|machine| machine != "default");
-    let counter = Counter { count: 0, is_quick, restores: restores.clone() };
-    let mut machine: Option<Machine> = Some(if reads { checksum.into() } else { counter.into() });
+    let requests = Arc::new(AtomicU64::new(0));
+    let name = std::env::var(MACHINE_VARIABLE).unwrap_or_default();
+    let mut machine: Option<Machine> = Some(match name.as_str() {
+        _ if reads => checksum.into(),
+        "evaluate" => RequestCounter { count: requests.clone(), restores: restores.clone() }.into(),
+        _ => Counter { count: 0, is_quick: name != "default", restores: restores.clone() }.into(),
+    });
     let mut group = None;
     while let Some(line) = next_line()? {
         let words: Vec<&str> = line.split(' ').collect();
@@ -118,6 +169,9 @@ pub fn run(arguments: &[String]) -> CliResult<()> {
                 println!("started {PROTOCOL_VERSION}");
             }
             ("role", Some(group)) => println!("{:?}", role(group)?),
+            ("applied", _) if name == "evaluate" => {
+                println!("{}", requests.load(Ordering::Relaxed))
+            }
             ("applied", Some(group)) => println!("{}", applied(group)?),
             ("run", Some(group)) => println!("{}", measure(group, &words[1..])?),
             ("begin", Some(group)) => {

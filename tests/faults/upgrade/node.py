@@ -3,7 +3,6 @@
 node.py NODE_ID FOLDER ARCHIVE ADDRESS...
 """
 
-import inspect
 import json
 import os
 import shutil
@@ -16,12 +15,13 @@ from pathlib import Path
 import libraft
 
 CATALOG, STORE, LEDGER, TENANT = 1, 2, 3, 10
+IS_NEWER = hasattr(libraft, "Evaluation")
 # A member that is down for a moment needs a snapshot.
 SHORT_LOG = {"snapshot_entries": 100, "retained_entries": 10}
 
 
 class Ledger(libraft.OnDiskStateMachine):
-    """The entries, in SQLite. A snapshot is a folder."""
+    """The entries, in SQLite. An entry's result is its time. A snapshot is a folder."""
 
     def __init__(self, folder):
         self.folder = folder
@@ -35,6 +35,7 @@ class Ledger(libraft.OnDiskStateMachine):
         rows = [(entry.index, bytes(entry.data).decode()) for entry in entries]
         with self.database:
             self.database.executemany("INSERT INTO entries VALUES (?, ?)", rows)
+        return [str(entry.time_ms if IS_NEWER else 0).encode() for entry in entries]
 
     def query(self, data):
         rows = self.database.execute("SELECT text FROM entries ORDER BY at")
@@ -63,13 +64,21 @@ class Ledger(libraft.OnDiskStateMachine):
 
 
 class Tenant(libraft.StateMachine):
-    """The entries, in memory."""
+    """The entries, in memory. The newer program evaluates."""
+
+    evaluates_from = 1
 
     def __init__(self):
         self.texts = []
 
+    def evaluate(self, batch):
+        effect = json.dumps([bytes(request).decode() for request in batch.requests])
+        return libraft.Evaluation([b"evaluated"] * len(batch.requests), effect.encode())
+
     def apply(self, entries):
-        self.texts += [bytes(entry.data).decode() for entry in entries]
+        for entry in entries:
+            text = bytes(entry.data).decode()
+            self.texts += json.loads(text) if IS_NEWER and entry.is_effect else [text]
 
     def query(self, data):
         return json.dumps(self.texts).encode()
@@ -83,7 +92,7 @@ class Tenant(libraft.StateMachine):
 
 class Tenants(libraft.GroupFactory):
     def start(self, group):
-        return Tenant(), SHORT_LOG
+        return Tenant(), {**SHORT_LOG, "machine_version": int(IS_NEWER)}
 
     def delete(self, group):
         raise AssertionError("no group was deleted")
@@ -93,9 +102,6 @@ def main():
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     node_id, folder, archive = int(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
     members = dict(enumerate(sys.argv[4:], start=1))
-    # These change what a node sends, and an older one must still understand it.
-    newer = {"zone": f"zone-{node_id}", "snapshot_compression": True}
-    known = inspect.signature(libraft.Node.open).parameters
     with libraft.Node.open(
         cluster="upgrade",
         node_id=node_id,
@@ -103,7 +109,8 @@ def main():
         listen_address=members[node_id],
         cluster_key=os.environ["LIBRAFT_CLUSTER_KEY"],
         clients_max=32,
-        **{name: value for name, value in newer.items() if name in known},
+        zone=f"zone-{node_id}",
+        snapshot_compression=True,
     ) as node:
         shared = {"initial_members": members, "backup_to": libraft.DirectoryStorage(archive)}
         shared["backup_interval_ms"] = 1000

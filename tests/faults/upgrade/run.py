@@ -141,22 +141,17 @@ def upgrade(site):
         *("--group", LEDGER, "-d", witness.directory, "--listen-address", witness.address),
     )
     witness.wait_for("its start", lambda: site.run(NEW, "status", "-d", witness.directory).stdout)
-    # An older leader does not know what a witness is, so there only the witness says why it waits.
-    site.until(first, "transfer", "1", "--group", str(LEDGER))
     add_witness = ["add", "4", witness.address, "--group", str(LEDGER)]
-    client = libraft.Client.connect(site.addresses, key)
-    store = libraft.Store.connect(site.addresses, key, group_id=STORE)
-    with client, store:
-        for text in [
-            refusal(lambda: client.propose(LEDGER, "keyed", idempotency_key="key", timeout=3)),
-            refusal(lambda: store.put("brief", "", ttl=60)),
-            site.raftctl(first, *add_witness, "--timeout", "5").stderr,
-            site.run(NEW, "health", "-d", witness.directory).stdout,
-        ]:
-            print(f"  {text.strip()}")
-            assert "feature level 2" in text or "1.0.0-rc.1" in text
-        site.until(first, "remove", "4", "--group", str(LEDGER))
-        passed("new features are refused")
+    for group in (LEDGER, TENANT):
+        site.until(first, "transfer", "1", "--group", str(group))
+    with libraft.Client.connect(site.addresses, key) as client:
+
+        def keyed(text, key):
+            return client.propose(LEDGER, text, idempotency_key=key).value
+
+        assert keyed("older key", "older") == keyed("other bytes", "older") == b"0"
+        assert client.propose(TENANT, "command").value == b""
+        passed("times, digests and effects wait for the last node")
 
         site.stop(third)
         go_on()
@@ -169,7 +164,7 @@ def upgrade(site):
         go_on()
         site.start(first, NEW)
         site.until(first, "ready")
-        site.wait_for_level(first, 1)
+        site.wait_for_level(first, 2)
         passed("a node goes back, and a newer one takes the snapshots of older ones")
 
         site.until(second, "health", "--can-stop")
@@ -178,11 +173,16 @@ def upgrade(site):
         site.until(second, "ready")
         site.restart(third, NEW)
         for member in site.members:
-            site.wait_for_level(member, 2)
-        for _ in range(2):
-            client.propose(LEDGER, "keyed", idempotency_key="key")
-        wait_for("the store's version", lambda: site.groups(first)[STORE]["machine_version"] == 1)
-        store.put("brief", "", ttl=60)
+            site.wait_for_level(member, 3)
+        assert int(keyed("newer key", "newer")) > 0
+        assert "other bytes" in refusal(lambda: keyed("other bytes", "newer"))
+        # The older key matches any bytes. The snapshots of feature level 2 had no results.
+        try:
+            assert keyed("other bytes", "older") == b"0"
+        except libraft.Error as error:
+            assert error.code == libraft.Code.ALREADY_APPLIED, error
+        wait_for("the version", lambda: site.groups(first)[TENANT]["machine_version"] == 1)
+        assert client.propose(TENANT, "request").value == b"evaluated"
         site.until(first, *add_witness)
         passed("the last node is upgraded, and new features work")
 
@@ -197,7 +197,9 @@ def upgrade(site):
 
     outcomes = go_on()
     load.kill()
-    outcomes[str(LEDGER)]["acknowledged"].append("keyed")
+    outcomes[str(LEDGER)]["acknowledged"] += ["older key", "newer key"]
+    outcomes[str(LEDGER)]["rejected"].append("other bytes")
+    outcomes[str(TENANT)]["acknowledged"] += ["command", "request"]
     site.check(outcomes)
     site.until(first, "backups", "verify")
     counts = sum(len(it["acknowledged"]) for it in outcomes.values())

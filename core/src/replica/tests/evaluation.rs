@@ -376,7 +376,8 @@ fn a_recovery_from_a_state_with_a_skipped_effect_voids_the_effects_of_other_stat
     let [call] = world.plain(2, ["after"]);
     world.run(&[&[2, 3]], 10);
     assert_eq!(world.result(call), "after@1");
-    world.run_until(|world| world.node(1).durable.recovered().last_index > index + 4);
+    let last_index = world.outcome(call).as_ref().unwrap().index;
+    world.run_until(|world| world.node(1).durable.recovered().last_index >= last_index);
     world.recover(1);
     world.restart(1).unwrap();
     world.run(&[&[1]], 30);

@@ -643,7 +643,9 @@ impl World {
     /// is still in the network.
     pub fn run_until(&mut self, holds: impl Fn(&World) -> bool) {
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
+        let mut steps = 0..1_000_000;
         while !holds(self) {
+            assert!(steps.next().is_some(), "the condition never holds");
             let mut act = |id: &NodeId| {
                 self.sync(*id) || self.work(*id) || self.read(*id) || self.transfer(*id)
             };

@@ -270,8 +270,10 @@ struct RestoreEnd {
     restore: RestoreSource,
     watch: JobGuard,
     keys: Option<Box<StoredKeys>>,
-    answer: Box<dyn FnOnce(Result<Option<Box<StoredKeys>>>) -> MachineAnswer + Send>,
+    answer: AnswerRestore,
 }
+
+type AnswerRestore = Box<dyn FnOnce(Result<Option<Box<StoredKeys>>>) -> MachineAnswer + Send>;
 
 impl RestoreEnd {
     /// Makes the next request on a thread of the queue, ahead of all other work.

@@ -1,6 +1,7 @@
 //! The layout of Java: files, comments, blocks and lists.
 
 use libraft_generate::Written;
+use libraft_generate::model::UNIX_TIME;
 use libraft_generate::text::{Spelling, Text, camel_case, constant_case, wrap_hanging};
 
 /// Leaves room for two levels of indentation.
@@ -36,9 +37,6 @@ impl Spelling for Java {
         format!("{{@link ErrorCode#{}}}", constant_case(name))
     }
 }
-
-/// A point in time, and so no `Duration`. It stays a number, as in an entry and a batch.
-pub const UNIX_TIME: &str = "time_ms";
 
 /// Milliseconds are a `Duration`, so their name has no unit.
 pub fn name(in_rust: &str) -> String {

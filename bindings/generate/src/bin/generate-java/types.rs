@@ -2,11 +2,9 @@
 
 use libraft_generate::model::{Field, Type};
 
-use crate::syntax::UNIX_TIME;
-
 /// The type of a field, with milliseconds as a duration.
 pub fn of_field(field: &Field) -> &Type {
-    if field.is_milliseconds() && field.name != UNIX_TIME { &Type::Duration } else { &field.ty }
+    if field.is_milliseconds() { &Type::Duration } else { &field.ty }
 }
 
 /// The type of a result.
