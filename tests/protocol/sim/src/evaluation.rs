@@ -18,11 +18,11 @@ use crate::machine::RegisterMachine;
 use crate::observation::Violation;
 use crate::random::Random;
 use crate::registers::{Payload, Registers};
-use crate::settings::Fault;
+use crate::settings::{Fault, WITNESS_SEEDS};
 use crate::world::{Plan, World};
 
 /// The worlds evaluate whose seed is a multiple of this, unless they have a store.
-pub const EVALUATING_EVERY: u64 = 4;
+const EVALUATING_EVERY: u64 = 4;
 /// The `machine_version` of the first upgrade.
 const ADOPTED_VERSION: u64 = 2;
 const TIMEOUT_MS: u64 = 1_000;
@@ -32,9 +32,13 @@ const EXCESS_BYTES: usize = 20 << 10;
 const SKIPPED_WITHIN: Time = 10 * SECOND;
 
 impl World {
-    /// Lets most groups evaluate. The choices come from `random`, so that a world without them
-    /// stays the same.
-    pub fn give_evaluation(&mut self, mut random: Random) {
+    /// In some worlds, lets most groups evaluate. All other worlds draw no number for this.
+    pub fn give_evaluation(&mut self, seed: u64) {
+        let is_able = self.stores.is_none() && !self.has_large_state();
+        if !is_able || seed % EVALUATING_EVERY != 0 || !self.swarm.allows(Fault::Evaluation) {
+            return;
+        }
+        let mut random = Random::new(seed ^ 0xe7a1);
         self.hub.count("evaluate: worlds");
         self.swarm.add(Fault::Evaluation);
         let troubled_once_in = random.skewed(4, 60);
@@ -56,6 +60,10 @@ impl World {
                 // It gets the leadership when the others have failed.
                 self.nodes[self.groups[0].initial[0]].behaviour.applies_poison = true;
             }
+        }
+        if seed > WITNESS_SEEDS && self.has(Fault::IdempotencyKey) {
+            let groups = self.groups.iter_mut().map(|plan| &mut plan.options);
+            self.caller.use_keys(&mut self.random, groups);
         }
         self.evaluations = Some(random);
     }

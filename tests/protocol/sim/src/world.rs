@@ -13,7 +13,6 @@ use crate::behaviour::{Behaviour, MachineShape};
 use crate::budget::OPERATED_GROUPS;
 use crate::catalog::{CATALOG, IDS, Ledger};
 use crate::client::{Caller, Load, Running as RunningGroup, Target};
-use crate::evaluation::EVALUATING_EVERY;
 use crate::event::{Event, MS, RunId, SECOND, Time};
 use crate::hub::Hub;
 use crate::linked_files::LinkedFiles;
@@ -220,17 +219,7 @@ impl World {
         if settings.state_mib == 0 && settings.seed <= CATALOG_SEEDS {
             world.give_schedules(&mut Random::new(settings.seed ^ 0xbac));
         }
-        let can_evaluate = world.stores.is_none() && !world.has_large_state();
-        if can_evaluate
-            && settings.seed % EVALUATING_EVERY == 0
-            && world.swarm.allows(Fault::Evaluation)
-        {
-            world.give_evaluation(Random::new(settings.seed ^ 0xe7a1));
-            if settings.seed > WITNESS_SEEDS && world.has(Fault::IdempotencyKey) {
-                let groups = world.groups.iter_mut().map(|plan| &mut plan.options);
-                world.caller.use_keys(&mut world.random, groups);
-            }
-        }
+        world.give_evaluation(settings.seed);
         world.begin(random.between(2, 6) as usize);
         world
     }
