@@ -226,6 +226,31 @@ fn a_restore_has_the_effects_with_their_times_and_results_and_no_alarm() {
     assert_eq!(restored.entries(), tokens.entries());
 }
 
+#[test]
+fn a_restore_does_not_repeat_a_wake_up_of_an_increment() {
+    let folder = Folder::new();
+    let archive = open_archive(&folder.node(9));
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let tokens = Tokens::evaluating();
+    let group = tokens.start(&node, alone(&node, 1));
+    group.propose("in the state").timeout(TIMEOUT).wait().unwrap();
+    back_up(&group, &archive).unwrap();
+    group.propose("remind").timeout(TIMEOUT).wait().unwrap();
+    eventually("the wake-up", || (tokens.entries().len() == 3).then_some(()));
+    group.propose("last").timeout(TIMEOUT).wait().unwrap();
+    back_up(&group, &archive).unwrap();
+
+    let node = Node::open(node_options(&folder, 2)).unwrap();
+    let restored = Tokens::evaluating();
+    let group =
+        restored.start(&node, GroupOptions { restore_from: Some(archive), ..alone(&node, 1) });
+    group.read_index().timeout(TIMEOUT).wait().unwrap();
+    // In this order: a second wake-up clears the alarm before it shows in the state.
+    assert_eq!(restored.alarm.time_ms(), None);
+    group.propose("new").timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(restored.entries().len(), tokens.entries().len() + 1);
+}
+
 struct TokenFactory;
 
 impl GroupFactory for TokenFactory {

@@ -354,6 +354,34 @@ fn skipping_an_effect_voids_those_that_were_computed_from_it() {
 }
 
 #[test]
+fn a_wake_up_that_a_skip_has_voided_is_due_again() {
+    let mut world = evaluating(3);
+    world.plain(1, ["poison"]);
+    world.work(1);
+    world.settle_without_machines();
+    let index = world.status(1).last_index;
+    machine_fails(&mut world, 2);
+    machine_fails(&mut world, 3);
+    for node_id in ALL {
+        world.node_mut(*node_id).time_ms = 500;
+        world.node_mut(*node_id).wake_at_ms = Some(500);
+    }
+    world.run(&[ALL], 3);
+    world.assert_states(&[1], &["poison@0", "@1"]);
+    let completion = world.call(1);
+    world.step(1, ReplicaEvent::SkipEntry { index, completion });
+    world.settle();
+    for node_id in ALL {
+        world.crash(*node_id);
+    }
+    for node_id in [2, 3] {
+        world.restart(node_id).unwrap();
+    }
+    world.run(&[&[2, 3]], 100);
+    world.assert_states(&[2, 3], &["@0"]);
+}
+
+#[test]
 fn a_recovery_from_a_state_with_a_skipped_effect_voids_the_effects_of_other_states() {
     let mut world = evaluating(3);
     world.plain(1, ["before"]);
