@@ -31,6 +31,10 @@ impl Caller {
         lock(&self.table).keys = Some(KeyLoad { window_ms, given_count: 0 });
     }
 
+    pub fn uses_keys(&self) -> bool {
+        lock(&self.table).keys.is_some()
+    }
+
     /// The options of a swap that has just begun.
     pub(super) fn drawn_options(&self, run: &NodeRun, call: CallId) -> ProposeOptions {
         let options = ProposeOptions::new();

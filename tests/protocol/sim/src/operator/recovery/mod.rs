@@ -81,6 +81,9 @@ impl World {
                 self.wipe(node);
             } else if lost.contains(&node) {
                 self.write_off(node);
+            } else if known.lost_state.is_some() && self.caller.uses_keys() {
+                // Its state on disk would continue without its keys, as the limits say.
+                self.nodes[node].stores.clear();
             }
         }
         let planned = self.make_plan();
