@@ -15,6 +15,7 @@ use crate::failure::NodeError;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
 use crate::text::{confirm, explain, number, print_table, size, text};
+use crate::via::Via;
 
 /// How long `set-address` tries to connect to the new address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1254,7 +1254,7 @@ class Group(idioms.GroupIdioms):
         """
         return submit("Group.backup", timeout, self, archive)
 
-    def wake_at(self, time_ms: int | timedelta | None = None) -> None:
+    def wake_at(self, time_ms: int | None = None) -> None:
         """Experimental: asks for an entry without data once the leader's clock has reached
         `time_ms`, in milliseconds since the Unix epoch. A state machine that evaluates gets an
         empty request instead. Without a time, it cancels. It never blocks, so a callback may
