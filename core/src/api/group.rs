@@ -127,8 +127,8 @@ impl Group {
     /// while the group is below feature level 2. Later proposals may then overtake it. If the group
     /// knows the key, the completion is that of the first entry that had it.
     ///
-    /// **Errors**: also `AlreadyApplied`; `IdempotencyConflict`; `QuotaExceeded` if the group holds `idempotency_keys_max`
-    /// keys; `OutcomeLost` if a retry comes after `idempotency_window_ms`.
+    /// **Errors**: also `AlreadyApplied`; `IdempotencyConflict`; `QuotaExceeded` if the group holds
+    /// `idempotency_keys_max` keys; `OutcomeLost` if a retry comes after `idempotency_window_ms`.
     pub fn propose_with<'a>(
         &'a self,
         data: &'a (impl AsRef<[u8]> + ?Sized),

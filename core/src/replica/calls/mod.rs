@@ -72,8 +72,8 @@ pub fn lack_of_level<C>(cx: &Context<C>, membership: &Membership) -> Option<&'st
     is_lacking.then_some(message)
 }
 
-/// How many leaders may have died with a client's earlier attempts. A lost connection looks the same
-/// to the client, but ends no term.
+/// How many leaders may have died with a client's earlier attempts. A lost connection looks the
+/// same to the client, but ends no term.
 fn leaders_lost_by_client((key, consensus): (&EntryKey, &Consensus)) -> u8 {
     if key.lost_members == 0 {
         return 0;

@@ -287,7 +287,7 @@ impl<C> PendingProposals<C> {
         }
     }
 
-    /// The dispatched proposals are requests, and will never be applied. A leader that lives refuses
+    /// The dispatched proposals are requests, and will never be applied. A live leader refuses
     /// those that it holds, so each that went to another member counts a death. Fails those that
     /// may have caused too many.
     pub fn count_lost_leader(&mut self, own: RaftId, done: &mut CompletedCalls<C>) {

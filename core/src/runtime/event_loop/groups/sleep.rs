@@ -178,7 +178,7 @@ impl Groups {
         }
     }
 
-    /// A state machine wants to be woken earlier than its replica knows. Only a leader acts on that.
+    /// A state machine wants to be woken earlier than its replica knows. Only a leader acts on it.
     pub fn on_alarm_set(&mut self, key: GroupKey) {
         if self.replica(key).is_some_and(Replica::leads) {
             self.wake(key);
