@@ -78,7 +78,9 @@ fn leaders_lost_by_client((key, consensus): (&EntryKey, &Consensus)) -> u8 {
     if key.lost_members == 0 {
         return 0;
     }
-    let terms = consensus.term() - consensus.log().term_of(key.begun_after).unwrap_or(0);
+    let log = consensus.log();
+    let begun_in = log.term_of(key.begun_after.max(log.compacted_index()));
+    let terms = begun_in.map_or(0, |term| consensus.term() - term);
     key.lost_members.min(terms.try_into().unwrap_or(u8::MAX))
 }
 

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 
 use super::forwarded::{ForwardOrder, ForwardedProposals};
+use super::pending::LOST_LEADERS_MAX;
 use super::room::fits;
 use super::waking::{WAKE_ID, Waking};
 use super::{Calls, evaluates, lack_of_level, lags, overload};
@@ -25,6 +26,7 @@ use crate::types::ids::{
     Term,
 };
 use crate::types::message::PeerMessage;
+use crate::types::report::{Impairment, MemberReport};
 
 /// Limit on the bytes of proposals in one message to raft-rs or to the leader.
 const DISPATCH_BYTES_MAX: u64 = 1 << 20;
@@ -83,7 +85,10 @@ impl<C> CallHandler<'_, C> {
 
     /// Whether this leader can make an entry of the next proposals, given room in its log.
     fn is_ready(&self) -> bool {
-        if self.cx.options.evaluates_from.is_none() {
+        if !self.has_level(FEATURE_LEVEL_EFFECTS) && self.can_reach(FEATURE_LEVEL_EFFECTS) {
+            // The entry would lack its time only because the level has yet to rise.
+            false
+        } else if self.cx.options.evaluates_from.is_none() {
             true
         } else if evaluates(self.cx, self.members.membership()) {
             self.has_level(FEATURE_LEVEL_EFFECTS) && self.can_evaluate()
@@ -96,6 +101,23 @@ impl<C> CallHandler<'_, C> {
     fn is_wake_due(&self) -> bool {
         self.calls.waking.is_due(self.cx, self.consensus, self.machine)
             && self.has_level(FEATURE_LEVEL_EFFECTS)
+            && !self.may_have_hung_leaders()
+    }
+
+    /// Whether the wake-up may hang in `evaluate` on as many members as a request can cost. It has
+    /// no caller who would give up. A new leader waits for the reports.
+    fn may_have_hung_leaders(&self) -> bool {
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        let is_new = roster.peers().leads_since().is_none_or(|at| self.cx.clock.is_recent(at));
+        let hangs = |report: &MemberReport| report.impairment == Some(Impairment::MachineStuck);
+        let others = roster.membership().full_ids().filter(|id| *id != roster.own_id);
+        let hung = others.filter(|id| roster.report_of_peer(*id).map_or(is_new, hangs));
+        evaluates(self.cx, roster.membership()) && hung.count() >= LOST_LEADERS_MAX.into()
+    }
+
+    fn can_reach(&self, feature_level: u32) -> bool {
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        roster.common_feature_level(&self.cx.options) >= feature_level
     }
 
     fn has_level(&self, feature_level: u32) -> bool {

@@ -68,6 +68,12 @@ impl<C> Replica<C> {
     /// Passes pending work to raft-rs and handles its readies. Returns whether there is more to do.
     fn advance_consensus(&mut self) -> Result<bool> {
         self.begin_comparison();
+        if self.members.membership().feature_level < self.cx.options.feature_level
+            && self.phase.leads()
+            && !self.phase.is_removed()
+        {
+            self.with_changes(|changes| changes.raise_feature_level());
+        }
         self.with_calls(|calls| {
             calls.propose_all();
             calls.request_reads();

@@ -231,10 +231,7 @@ impl<C> Replica<C> {
             self.calls.sample();
         }
         if self.phase.leads() && !self.phase.is_removed() {
-            self.with_changes(|changes| {
-                changes.raise_feature_level();
-                changes.serve_witnesses();
-            });
+            self.with_changes(|changes| changes.serve_witnesses());
         }
         let may_campaign = self.diagnosis().may_campaign();
         let is_removed = self.phase.is_removed();

@@ -11,9 +11,15 @@ use crate::types::ids::Index;
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct IndexRange {
     #[prost(uint64, tag = "1")]
-    pub(super) start: Index,
+    pub start: Index,
     #[prost(uint64, tag = "2")]
-    pub(super) end: Index,
+    pub end: Index,
+}
+
+impl IndexRange {
+    pub fn contains(self, index: Index) -> bool {
+        (self.start..self.end).contains(&index)
+    }
 }
 
 /// Why a state is distrusted.
@@ -50,7 +56,7 @@ impl DistrustedStates {
 
     /// Why the state at `index` is distrusted, if it is.
     pub fn reason(&self, index: Index) -> Option<Distrust> {
-        let range = self.ranges.iter().find(|range| (range.start..range.end).contains(&index))?;
+        let range = self.ranges.iter().find(|range| range.contains(index))?;
         Some(match range.start {
             0 => Distrust::PrecedesRecovery,
             entry => Distrust::HasSkipped(entry),

@@ -191,7 +191,7 @@ impl Membership {
 
     /// Whether an effect at `index` is void: see [`Membership::voided`].
     pub fn voids(&self, index: Index) -> bool {
-        self.voided.iter().any(|range| (range.start..range.end).contains(&index))
+        self.voided.iter().any(|range| range.contains(index))
     }
 
     /// A membership without members.

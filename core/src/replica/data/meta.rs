@@ -74,8 +74,8 @@ struct MetaRecord {
     has_on_disk_machine: bool,
     #[prost(bool, tag = "26")]
     is_witness: bool,
-    #[prost(uint64, tag = "27")]
-    void_through: u64,
+    #[prost(message, optional, tag = "27")]
+    voided: Option<IndexRange>,
     #[prost(message, optional, tag = "30")]
     choice: Option<BootstrapChoice>,
     #[prost(uint64, tag = "40")]
@@ -189,9 +189,9 @@ pub struct Meta {
     pub awaited: Vec<Site>,
     /// The states that the state machine must not continue from, since the group skips an entry.
     pub distrusted: DistrustedStates,
-    /// A recovery has continued from a state with a skipped entry. The later effects up to here
-    /// were computed from other states, and are void.
-    pub void_through: Index,
+    /// A recovery has continued from a state with a skipped entry. The later effects of the former
+    /// log were computed from other states, and are void.
+    pub voided: IndexRange,
     /// The last entry of the batch in which `apply` failed. Up to here, entries are applied one at
     /// a time, so that the next error identifies the failing entry.
     pub failed_through: Index,
@@ -271,7 +271,7 @@ impl Meta {
     /// Forgets all that refers to the indexes of the log, which is about to be replaced by that of
     /// another formation.
     pub fn drop_log(&mut self) {
-        self.void_through = 0;
+        self.voided = IndexRange::default();
         self.failed_through = 0;
         self.repaired_index = 0;
         self.released_index = 0;
@@ -349,7 +349,7 @@ impl Meta {
             has_on_disk_machine: self.has_on_disk_machine,
             is_witness: self.is_witness,
             successor: self.is_fenced().then_some(successor),
-            void_through: self.void_through,
+            voided: Some(self.voided).filter(|range| range.end > 0),
             failed_through: self.failed_through,
             repaired_index: self.repaired_index,
             forgotten: forgotten.collect(),
@@ -425,7 +425,7 @@ impl Meta {
             successor: or_nil(&successor.formation)?,
             awaited: successor.awaited.into_iter().map(site).collect::<Result<_>>()?,
             distrusted: DistrustedStates::from_parts(record.distrusted, record.allows_last_resort),
-            void_through: record.void_through,
+            voided: record.voided.unwrap_or_default(),
             failed_through: record.failed_through,
             repaired_index: record.repaired_index,
             forgotten,
@@ -579,7 +579,7 @@ mod tests {
             awaited: vec![Site { node_id: 20, incarnation: [3; 16], address: "b:1".to_string() }],
             distrusted: DistrustedStates::from_parts(vec![IndexRange { start: 2, end: 4 }], true),
             repaired_index: 71,
-            void_through: 70,
+            voided: IndexRange { start: 60, end: 70 },
             failed_through: 71,
             forgotten: BTreeMap::from([(Uuid([4; 16]), RaftId::new(3))]),
             undeleted_state: Some(UndeletedState { generation: 11, data: Some(Bytes::new()) }),

@@ -377,7 +377,7 @@ impl MachineTracker {
         entries: &'a [Entry],
     ) -> &'a [Entry] {
         let count = entries.partition_point(|entry| entry.index <= self.submitted());
-        let skips = Skips { membership, void_through: cx.meta.void_through };
+        let skips = Skips { membership, voided: cx.meta.voided };
         for entry in &entries[..count] {
             assert_eq!(entry.index, self.queue.next_index(), "the keys must not miss an entry");
             let mut reading = EntryReading { keys: self.queue.keys_mut(), skips, now: cx.now() };
@@ -396,7 +396,7 @@ impl MachineTracker {
         entries: &'a [Entry],
     ) -> &'a [Entry] {
         self.queue.keys_mut().set_share(cx.shares.backlog_bytes / 2);
-        let skips = Skips { membership, void_through: cx.meta.void_through };
+        let skips = Skips { membership, voided: cx.meta.voided };
         let submission = self.queue.submit(entries, (cx.raft_id(), boot), skips, cx.now());
         if let Some(work) = submission.work {
             cx.outbox.submit(MachineWork::Apply(work));

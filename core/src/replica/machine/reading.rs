@@ -8,6 +8,7 @@ use super::keys::IdempotencyKeys;
 use crate::deliberate::{Bug, is_on};
 use crate::replica::data::batch_entry::RequestAnswer;
 use crate::replica::data::clock::Tick;
+use crate::replica::data::distrust::IndexRange;
 use crate::replica::data::entry::EntryContent;
 use crate::replica::data::key_table::{KeyPlace, KeyVerdict};
 use crate::replica::data::membership::Membership;
@@ -20,15 +21,15 @@ use crate::types::refusal::Refusal;
 #[derive(Clone, Copy)]
 pub struct Skips<'a> {
     pub membership: &'a Membership,
-    /// See [`Meta::void_through`](crate::replica::data::meta::Meta::void_through).
-    pub void_through: Index,
+    /// See [`Meta::voided`](crate::replica::data::meta::Meta::voided).
+    pub voided: IndexRange,
 }
 
 impl Skips<'_> {
     /// Whether a batch is skipped, or was computed from a state that the group has given up.
     fn has_batch(&self, index: Index) -> bool {
         self.membership.skipped.contains(&index)
-            || index <= self.void_through
+            || self.voided.contains(index)
             || self.membership.voids(index) && !is_on(Bug::ApplyWhatFollowsFromASkippedEntry)
     }
 

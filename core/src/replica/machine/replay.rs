@@ -5,6 +5,7 @@ use raft::eraftpb::Entry;
 
 use super::keys::IdempotencyKeys;
 use super::reading::{EntryReading, Skips};
+use crate::replica::data::distrust::IndexRange;
 use crate::replica::data::entry::{EntryContent, has_time};
 use crate::replica::data::membership::Membership;
 use crate::replica::data::stored_keys::StoredKeys;
@@ -31,7 +32,7 @@ impl Replay {
         if has_time(&entry.data) {
             self.feature_level = self.feature_level.max(FEATURE_LEVEL_EFFECTS);
         }
-        let skips = Skips { membership, void_through: 0 };
+        let skips = Skips { membership, voided: IndexRange::default() };
         let mut reading = EntryReading { keys: &mut self.keys, skips, now: 0 };
         reading.follow(entry, &EntryContent::of(entry)).0
     }

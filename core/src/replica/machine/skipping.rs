@@ -16,7 +16,7 @@ use super::released_log::released_index;
 use crate::deliberate::{Bug, is_on};
 use crate::log::RecoveredGroup;
 use crate::replica::context::Context;
-use crate::replica::data::distrust::Distrust;
+use crate::replica::data::distrust::{Distrust, IndexRange};
 use crate::replica::data::membership::{MemberRecord, Membership};
 use crate::replica::data::meta::Meta;
 use crate::replica::members::Reports;
@@ -231,13 +231,14 @@ impl MachineTracker {
         // After a power cut, an on-disk state machine may open with less than it has reported now.
         let passed = membership.skipped.iter().copied().filter(|skipped| *skipped <= index).max();
         let recovered_at = cx.meta.repaired_index;
-        let same_states = if cx.has_on_disk_machine() {
-            (passed.unwrap_or(0), recovered_at)
-        } else {
-            (index, index)
+        let same_states = match (cx.has_on_disk_machine(), cx.options.evaluates_from) {
+            (true, None) => (passed.unwrap_or(0), recovered_at),
+            // The effects that it would then lack are void, so the log does not bring them back.
+            (true, Some(_)) => (index, recovered_at),
+            (false, _) => (index, index),
         };
         cx.meta.distrusted.take_last_resort(same_states, recovered_at);
-        cx.meta.void_through = recovered_at;
+        cx.meta.voided = IndexRange { start: index + 1, end: recovered_at + 1 };
         self.gated_by = cx.sync_meta();
     }
 

@@ -10,7 +10,7 @@ use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::distrust::Distrust;
 use crate::replica::data::effect::MachineWork;
-use crate::replica::data::membership::Membership;
+use crate::replica::data::membership::{MemberRecord, Membership};
 use crate::replica::data::snapshot::{FORMATION_INDEX, SnapshotMeta};
 use crate::replica::data::stored_keys::StoredKeys;
 use crate::replica::members::{Members, Roster};
@@ -98,13 +98,9 @@ impl MachineTracker {
         // Whatever it has applied was committed.
         consensus.raise_commit_index(applied);
         let RestoreState::Interrupted { snapshot, index } = self.restore else {
-            return Ok(self.resume_from_own_state(
-                cx,
-                consensus,
-                members.membership(),
-                applied,
-                keys,
-            ));
+            let membership = members.membership();
+            let indexes = (applied, index_max);
+            return Ok(self.resume_from_own_state(cx, consensus, membership, indexes, keys));
         };
         let term = consensus.log().term_of(index).unwrap_or(0);
         let membership = members.membership_at(index).unwrap_or_default();
@@ -115,12 +111,13 @@ impl MachineTracker {
         Ok(OpenedState::Restoring { index })
     }
 
+    /// The state has the entries up to `reported`, and the log had those up to `index_max`.
     fn resume_from_own_state<C>(
         &mut self,
         cx: &mut Context<C>,
         consensus: &mut Consensus,
         membership: &Membership,
-        reported: Index,
+        (reported, index_max): (Index, Index),
         stored: Option<Box<StoredKeys>>,
     ) -> OpenedState {
         let compacted = consensus.log().compacted_index();
@@ -131,8 +128,9 @@ impl MachineTracker {
             && cx.meta.last_user_index.is_some_and(|last| reported >= last);
         let applied =
             reported.max(if lacks_nothing { compacted } else { commit.min(FORMATION_INDEX) });
-        let is_only_copy = is_only_holder(cx, membership) || is_source(cx, membership, compacted);
+        let is_only_copy = is_only_copy(cx, membership, index_max);
         let own = OwnState { reported, applied, is_only_copy };
+        let has_stored_keys = stored.as_ref().is_some_and(|stored| stored.index >= compacted);
         let keys = IdempotencyKeys::resume(cx, stored, own, compacted);
         let has_keys = keys.is_some();
         let (keys, applied) = keys.unwrap_or((IdempotencyKeys::default(), applied));
@@ -154,9 +152,12 @@ impl MachineTracker {
                 "has no stored snapshot with its idempotency keys".to_string()
             }
             None if applied >= compacted => {
-                return OpenedState::Resumed {
-                    snapshot_wanted: self.on_trusted_state(cx, reported),
-                };
+                // At its next start, a copy that has forgotten its keys may not be the only one.
+                let has_forgotten =
+                    !has_stored_keys && cx.meta.keyless_index.is_some_and(|it| it < compacted);
+                let of_keys = has_forgotten.then_some(index_max + 1);
+                let snapshot_wanted = self.on_trusted_state(cx, reported).max(of_keys);
+                return OpenedState::Resumed { snapshot_wanted };
             }
             Some(reason @ Distrust::HasSkipped(_)) => reason.describe(),
             Some(reason) if applied >= compacted => reason.describe(),
@@ -384,10 +385,12 @@ fn is_only_holder<C>(cx: &Context<C>, membership: &Membership) -> bool {
     membership.full_members().all(|member| member.raft_id() == cx.raft_id() || member.awaits_vote)
 }
 
-/// Whether this is the one voter of a recovered group, and has taken no snapshot since.
-fn is_source<C>(cx: &Context<C>, membership: &Membership, compacted_index: Index) -> bool {
-    membership.recovered_logs.last().is_some_and(|log| log.index >= compacted_index)
-        && membership.voters().all(|voter| voter.raft_id() == cx.raft_id())
+/// Whether no other member can have a state: there is none, or the log ended at `last_index` with
+/// the recovery that has made this one the source.
+fn is_only_copy<C>(cx: &Context<C>, membership: &Membership, last_index: Index) -> bool {
+    let is_own = |member: &MemberRecord| member.raft_id() == cx.raft_id();
+    let is_recovered = membership.recovered_logs.last().is_some_and(|log| log.index >= last_index);
+    membership.full_members().all(is_own) || is_recovered && membership.voters().all(is_own)
 }
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {

@@ -232,13 +232,9 @@ impl<C> ChangeHandler<'_, C> {
         self.members.send(self.cx, leader, PeerMessage::Introduction { text, machine_version });
     }
 
-    /// Raises the group's feature level once all members have reported a higher one. Called at
-    /// every tick.
+    /// Raises the group's feature level once all members have reported a higher one.
     pub fn raise_feature_level(&mut self) {
         let membership = self.members.membership();
-        if membership.feature_level >= self.cx.options.feature_level {
-            return;
-        }
         let level = self.reports().common_feature_level(&self.cx.options);
         if level > membership.feature_level && self.check_idle().is_ok() {
             self.consensus.propose_configuration(&ConfChange::raise_level(membership, level));

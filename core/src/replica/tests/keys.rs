@@ -330,4 +330,7 @@ fn a_recovery_continues_a_state_on_disk_whose_keys_every_member_has_lost() {
     let [repeated, new] = world.propose_keyed(1, [("b", given(2)), ("c", given(3))]);
     assert!(world.has_succeeded(repeated) && world.has_succeeded(new));
     assert_eq!(world.applied(1), ["a", "b", "c"]);
+    world.crash(1);
+    world.restart(1).unwrap();
+    assert!(world.serves(&[1]));
 }

@@ -6,6 +6,7 @@ mod commit_updates;
 mod comparison;
 mod confirmation;
 mod conflicts;
+mod effect_faults;
 mod evaluation;
 mod flow;
 mod formation;
