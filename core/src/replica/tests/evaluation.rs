@@ -405,7 +405,13 @@ fn a_recovery_from_a_state_with_a_skipped_effect_voids_the_effects_of_other_stat
     world.run(&[&[2, 3]], 10);
     assert_eq!(world.result(call), "after@1");
     let last_index = world.outcome(call).as_ref().unwrap().index;
-    world.run_until(|world| world.node(1).durable.recovered().last_index >= last_index);
+    // Node 1 gets the entries, but no state.
+    for _ in 0..5 {
+        world.tick(2);
+        world.tick(3);
+        world.settle_without_machines();
+    }
+    assert!(world.node(1).durable.recovered().last_index >= last_index);
     world.recover(1);
     world.restart(1).unwrap();
     world.run(&[&[1]], 30);
