@@ -283,6 +283,8 @@ enum class ProblemKind : std::int32_t {
   state_differs = LIBRAFT_PROBLEM_STATE_DIFFERS,
   /// A callback of the previous state machine still runs, or has abandoned work.
   machine_lingers = LIBRAFT_PROBLEM_MACHINE_LINGERS,
+  /// The class of a replicated object does not match its state.
+  class_differs = LIBRAFT_PROBLEM_CLASS_DIFFERS,
   /// The catalog has not started the groups of this node yet.
   catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
   /// The catalog has lost groups, and no node runs them.

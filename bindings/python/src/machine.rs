@@ -49,7 +49,7 @@ pub fn adopt(adapter: &Bound<'_, PyAny>, group: (Failures, GroupId)) -> PyResult
 
 /// The time at which a state machine wants to be woken.
 #[pyclass(frozen, module = "libraft._libraft")]
-pub struct NativeAlarm(Alarm);
+pub struct NativeAlarm(pub Alarm);
 
 #[pymethods]
 impl NativeAlarm {

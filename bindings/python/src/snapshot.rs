@@ -12,6 +12,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
+use crate::interpreter::try_attach;
 use crate::value::{bytes, read};
 
 /// How much memory a read reserves before it is known how many bytes there are.
@@ -23,8 +24,25 @@ pub struct NativeWriter {
     cancellation: Cancellation,
     /// A copy, because an event loop must not wait for the writer while `awrite` uses it.
     is_comparison: bool,
-    writer: Mutex<Box<dyn SnapshotWriter>>,
+    pub writer: Mutex<Box<dyn SnapshotWriter>>,
 }
+
+/// Passes all bytes to a function of Python.
+struct CallingWriter(Py<PyAny>);
+
+impl Write for CallingWriter {
+    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        let written = try_attach(|py| self.0.call1(py, (PyBytes::new(py, data),)).map(drop));
+        written.ok_or(io::ErrorKind::BrokenPipe)??;
+        Ok(data.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl SnapshotWriter for CallingWriter {}
 
 impl NativeWriter {
     pub fn new(writer: Box<dyn SnapshotWriter>, cancellation: Cancellation) -> NativeWriter {
@@ -35,6 +53,12 @@ impl NativeWriter {
 
 #[pymethods]
 impl NativeWriter {
+    /// A writer that belongs to no snapshot, and passes its bytes to `write`.
+    #[new]
+    fn calling(write: Py<PyAny>) -> NativeWriter {
+        NativeWriter::new(Box::new(CallingWriter(write)), Cancellation::default())
+    }
+
     /// Writes all of a bytes-like object, and returns its length.
     fn write(&self, py: Python<'_>, data: &Bound<'_, PyAny>) -> PyResult<usize> {
         let data = bytes(data, "data")?;
@@ -87,8 +111,20 @@ impl NativeReader {
 
 #[pymethods]
 impl NativeReader {
+    /// A reader that belongs to no snapshot, and gives `data`.
+    #[new]
+    fn of_bytes(data: Vec<u8>) -> NativeReader {
+        let info = SnapshotInfo::new(0, 0, data.len() as u64);
+        NativeReader::new(SnapshotReader::new(info, io::Cursor::new(data)), Cancellation::default())
+    }
+
+    /// Makes `data` the next bytes that are read.
+    fn unread(&self, data: &[u8]) {
+        self.reader.lock().unread(data);
+    }
+
     /// Reads up to `size` bytes. Fewer are returned only at the end of the snapshot.
-    fn read<'py>(&self, py: Python<'py>, size: usize) -> PyResult<Bound<'py, PyBytes>> {
+    pub fn read<'py>(&self, py: Python<'py>, size: usize) -> PyResult<Bound<'py, PyBytes>> {
         let read = py.detach(|| {
             let mut reader = self.reader.lock();
             // Do not reserve `size` bytes: it may be more than there is to read, or than there is
@@ -116,7 +152,7 @@ impl NativeReader {
     }
 }
 
-fn raised(error: io::Error) -> PyErr {
+pub fn raised(error: io::Error) -> PyErr {
     if error.kind() != io::ErrorKind::BrokenPipe {
         return error.into();
     }

@@ -1,9 +1,10 @@
 //! The one time at which a state machine wants to be woken.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
+use super::standing::Standing;
 use crate::os::lock::Mutex;
 
 /// The time of an alarm that is not set.
@@ -20,12 +21,17 @@ struct AlarmState {
     time_ms: AtomicU64,
     /// Tells the event loop of an earlier time. It finds a later one when the earlier has come.
     on_earlier: Mutex<Option<Box<dyn Fn() + Send>>>,
+    standing: OnceLock<Mutex<Standing>>,
 }
 
 impl Alarm {
     /// An alarm that is not set.
     pub fn new() -> Alarm {
-        Alarm(Arc::new(AlarmState { time_ms: AtomicU64::new(NEVER), on_earlier: Mutex::default() }))
+        Alarm(Arc::new(AlarmState {
+            time_ms: AtomicU64::new(NEVER),
+            on_earlier: Mutex::default(),
+            standing: OnceLock::new(),
+        }))
     }
 
     /// Asks for an entry without data once the leader's clock has reached `time_ms`, in
@@ -47,6 +53,17 @@ impl Alarm {
     /// The time that it is set to, for tests of a state machine.
     pub fn time_ms(&self) -> Option<u64> {
         Some(self.0.time_ms.load(Ordering::SeqCst)).filter(|time_ms| *time_ms != NEVER)
+    }
+
+    /// Call it before the group starts, and then only in callbacks: the replica reads it after each.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn set_standing(&self, standing: Standing) {
+        *self.0.standing.get_or_init(Mutex::default).lock() = standing;
+    }
+
+    pub(crate) fn standing(&self) -> Option<Standing> {
+        self.0.standing.get().map(|standing| standing.lock().clone())
     }
 
     /// Clears the time, unless it is later than `time_ms`.

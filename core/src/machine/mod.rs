@@ -44,6 +44,7 @@ pub(crate) mod lent;
 mod query_handler;
 mod request;
 mod snapshot_reader;
+pub(crate) mod standing;
 mod traits;
 
 pub use alarm::Alarm;
@@ -54,6 +55,9 @@ pub use query_handler::QueryHandler;
 pub use request::{AnyReply, Argument, RequestKind};
 pub use request::{Request, RequestHandler, SnapshotSaver, StateGuard};
 pub use snapshot_reader::{SnapshotInfo, SnapshotReader};
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use standing::{ClassFit, EVALUATES_FROM_LEVEL, Standing};
 pub(crate) use traits::{CallIdentity, ThreadPool};
 pub use traits::{
     ConcurrentStateMachine, Machine, OnDiskStateMachine, PreparedSnapshot, StateMachine,

@@ -8,6 +8,7 @@ use super::outbox::{Outbox, Ticket};
 use crate::log::Record;
 use crate::machine::MachineKind;
 use crate::machine::alarm::NEVER;
+use crate::machine::standing::ClassFit;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage, PeerRefusal};
 
@@ -22,6 +23,8 @@ pub struct Context<C> {
     /// Entries carry the time, but consensus never depends on it.
     pub time_ms: u64,
     pub wake_at_ms: u64,
+    /// Only a replicated object has it.
+    pub class_fit: Option<ClassFit>,
     dropped_messages: u64,
     refusals_sent: u64,
 }
@@ -35,6 +38,7 @@ impl<C> Context<C> {
             shares: MemoryShares::UNLIMITED,
             time_ms: 0,
             wake_at_ms: NEVER,
+            class_fit: None,
             dropped_messages: 0,
             refusals_sent: 0,
             options,

@@ -365,6 +365,11 @@ table! {
         #[advice = "The group cannot open its files until that ends. If it lasts, restart the \
             process."]
         #[severity(Warning)] MachineLingers = 509,
+        /// The class of a replicated object does not match its state.
+        #[advice = "It lacks a migration, or is older than one that has run. The member keeps \
+            the state, votes, and passes its calls on to the leader. Install a program whose class \
+            matches."]
+        #[severity(Unready)] ClassDiffers = 510,
 
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.

@@ -615,6 +615,9 @@ pub const LIBRAFT_PROBLEM_STATE_DIFFERS: i32 = 508;
 /// A callback of the previous state machine still runs, or has abandoned work.
 pub const LIBRAFT_PROBLEM_MACHINE_LINGERS: i32 = 509;
 
+/// The class of a replicated object does not match its state.
+pub const LIBRAFT_PROBLEM_CLASS_DIFFERS: i32 = 510;
+
 /// The catalog has not started the groups of this node yet.
 pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;
 

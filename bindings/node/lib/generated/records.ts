@@ -595,6 +595,7 @@ export interface CatalogGroup {
  * - `'state-differs'`: A comparison has found that the members' states differ.
  * - `'machine-lingers'`: A callback of the previous state machine still runs, or has abandoned
  *   work.
+ * - `'class-differs'`: The class of a replicated object does not match its state.
  * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
  * - `'groups-lost'`: The catalog has lost groups, and no node runs them.
  * - `'id-in-use'`: The catalog has a group with this id, but the program has started that id
@@ -666,6 +667,7 @@ export type ProblemKind =
   | 'lags'
   | 'state-differs'
   | 'machine-lingers'
+  | 'class-differs'
   | 'catalog-starting'
   | 'groups-lost'
   | 'id-in-use'

@@ -127,6 +127,8 @@ class ProblemKind(enum.StrEnum):
     """A comparison has found that the members' states differ."""
     MACHINE_LINGERS = "machine_lingers"
     """A callback of the previous state machine still runs, or has abandoned work."""
+    CLASS_DIFFERS = "class_differs"
+    """The class of a replicated object does not match its state."""
     CATALOG_STARTING = "catalog_starting"
     """The catalog has not started the groups of this node yet."""
     GROUPS_LOST = "groups_lost"

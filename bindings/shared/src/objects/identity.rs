@@ -1,4 +1,4 @@
-//! What the replicated objects of all languages share: see `docs/internals/formats.md`.
+//! Which calls of a replicated object are the same, for its idempotency keys.
 
 use std::collections::BTreeMap;
 

@@ -14,17 +14,21 @@ use bytes::Bytes;
 
 use super::proposing::CallHandler;
 use crate::deliberate::{Bug, is_on};
+use crate::machine::standing::ClassFit;
 use crate::machine::{Batch, Evaluation};
 use crate::replica::consensus::Proposer;
 use crate::replica::context::Context;
 use crate::replica::data::batch_entry::{BatchEntry, RequestAnswer};
 use crate::replica::data::effect::{BATCH_ENTRIES_MAX, MachineWork};
-use crate::replica::data::entry::{ProposalId, has_key, read_key};
+use crate::replica::data::entry::{ProposalId, WAKE, has_key, read_key};
 use crate::replica::data::key_table::{KeyPlace, KeyVerdict};
+use crate::replica::data::membership::MemberRecord;
+use crate::replica::members::Roster;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Term};
 use crate::types::message::Completion;
 use crate::types::refusal::Refusal;
+use crate::types::report::{LeaderFitness, MemberReport};
 
 const REQUESTS_MAX: usize = BATCH_ENTRIES_MAX as usize;
 /// A batch ends before its requests exceed this, but has at least one.
@@ -60,6 +64,7 @@ struct AnsweredBatch {
     /// How many requests at the head of the queue it answers.
     count: usize,
     data: Bytes,
+    /// Whether it rejects the wake-up.
     has_failed: bool,
 }
 
@@ -116,8 +121,21 @@ impl<C> CallHandler<'_, C> {
         evaluator.is_idle()
             && self.machine.has_state()
             && !self.machine.is_replaying_keys()
+            && !self.waits_for_older_class()
             && (self.machine.applied() == self.consensus.last_index()
                 || is_on(Bug::EvaluateAheadOfTheState))
+    }
+
+    /// A migration waits while a voter answers that may lead without one, and so soon does.
+    fn waits_for_older_class(&self) -> bool {
+        if self.cx.class_fit != Some(ClassFit::Migrates) {
+            return false;
+        }
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        let may_lead = |report: &MemberReport| report.rank.fitness > LeaderFitness::Drained;
+        let voters = roster.membership().full_voters().map(MemberRecord::raft_id);
+        let mut others = voters.filter(|id| *id != roster.own_id);
+        others.any(|id| roster.report_of_peer(id).map_or(roster.is_new_leader(), may_lead))
     }
 
     /// Appends the batch that is answered, or begins one.
@@ -211,10 +229,15 @@ impl<C> CallHandler<'_, C> {
         match self.check(result, offered) {
             Ok(Evaluation { results, effect }) => {
                 let requests_max = &mut self.calls.evaluator.requests_max;
-                let kept = if results.len() == offered { *requests_max } else { 0 };
+                let is_cut = (1..offered).contains(&results.len());
+                let kept = if is_cut { 0 } else { *requests_max };
                 *requests_max = kept.max(2 * results.len()).min(REQUESTS_MAX);
+                let is_object = self.cx.class_fit.is_some();
                 let answers = results.iter().map(|result| match result {
                     Ok(result) => RequestAnswer::Result(result),
+                    Err(refusal) if is_object => {
+                        RequestAnswer::Rejection(Code::EntryRefused, refusal.message())
+                    }
                     Err(refusal) => RequestAnswer::Refusal(refusal.message()),
                 });
                 self.answer(&effect, answers);
@@ -233,10 +256,10 @@ impl<C> CallHandler<'_, C> {
     fn check(&self, result: Result<Evaluation>, offered: usize) -> Result<Evaluation> {
         let evaluation = result?;
         let count = evaluation.results.len();
-        if !(1..=offered).contains(&count) {
+        if count > offered || count == 0 && evaluation.effect.is_empty() {
             let message = format!(
                 "`evaluate` returned {count} results for {offered} requests; it must answer at \
-                 least the first"
+                 least the first, or have an effect"
             );
             return Err(Error::rejected(Code::EvaluateFailed, message));
         }
@@ -255,7 +278,10 @@ impl<C> CallHandler<'_, C> {
     /// The state machine is in `evaluate`, at a tick.
     pub fn on_evaluation_observed(&mut self) {
         let evaluator = &mut self.calls.evaluator;
-        evaluator.running_ticks = evaluator.running_ticks.map(|ticks| ticks + 1);
+        let is_limited =
+            !matches!(self.cx.class_fit, Some(ClassFit::Converts | ClassFit::Migrates));
+        evaluator.running_ticks =
+            evaluator.running_ticks.map(|it| if is_limited { it + 1 } else { 1 });
         let is_open = evaluator.batch.as_ref().is_some_and(|batch| batch.entry.is_none());
         if is_open && evaluator.hangs(self.cx) {
             let timeout_ms = self.cx.options.group.evaluate_timeout_ms;
@@ -287,7 +313,7 @@ impl<C> CallHandler<'_, C> {
                 Some(Withheld::Rejection(it)) => RequestAnswer::Rejection(it.code, &it.message),
                 None => {
                     let Some(answer) = given.next() else { break };
-                    has_failed |= !answer.is_evaluated();
+                    has_failed |= head_of(data) == WAKE && !answer.is_evaluated();
                     answer
                 }
             };

@@ -31,6 +31,7 @@ use super::data::options::ReplicaOptions;
 use super::machine::{ApplyBatch, MachineTracker};
 use super::outbox::Outbox;
 use crate::deliberate::{Bug, is_on};
+use crate::machine::standing::EVALUATES_FROM_LEVEL;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{FEATURE_LEVEL_EFFECTS, Index, Term};
 use crate::types::message::{Completion, Envelope, PeerMessage};
@@ -60,8 +61,12 @@ pub fn overload<C>(cx: &Context<C>, machine: &MachineTracker) -> Option<Error> {
 }
 
 /// Whether the group's proposals are requests.
-fn evaluates<C>(cx: &Context<C>, membership: &Membership) -> bool {
-    cx.options.evaluates_from.is_some() && cx.options.evaluates_at(membership.machine_version())
+pub fn evaluates<C>(cx: &Context<C>, membership: &Membership) -> bool {
+    match cx.options.evaluates_from {
+        None => false,
+        Some(EVALUATES_FROM_LEVEL) => membership.feature_level >= FEATURE_LEVEL_EFFECTS,
+        Some(first) => membership.machine_version() >= first,
+    }
 }
 
 /// Why the group's requests wait for its feature level, if they do.

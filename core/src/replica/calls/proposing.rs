@@ -26,7 +26,7 @@ use crate::types::ids::{
     Term,
 };
 use crate::types::message::PeerMessage;
-use crate::types::report::{Impairment, MemberReport};
+use crate::types::report::{Impairment, LeaderFitness, MemberReport};
 
 /// Limit on the bytes of proposals in one message to raft-rs or to the leader.
 const DISPATCH_BYTES_MAX: u64 = 1 << 20;
@@ -93,7 +93,7 @@ impl<C> CallHandler<'_, C> {
         } else if evaluates(self.cx, self.members.membership()) {
             self.has_level(FEATURE_LEVEL_EFFECTS) && self.can_evaluate()
         } else {
-            // No command may follow the entry that raises the version to one with effects.
+            // No command may follow the entry that turns on effects.
             !self.consensus.has_pending_configuration()
         }
     }
@@ -108,8 +108,12 @@ impl<C> CallHandler<'_, C> {
     /// no caller who would give up. A new leader waits for the reports.
     fn may_have_hung_leaders(&self) -> bool {
         let roster = Roster::new(self.cx, self.consensus, self.members);
-        let is_new = roster.peers().leads_since().is_none_or(|at| self.cx.clock.is_recent(at));
-        let hangs = |report: &MemberReport| report.impairment == Some(Impairment::MachineStuck);
+        let is_new = roster.is_new_leader();
+        // A member is unfit before it calls its state machine stuck.
+        let hangs = |report: &MemberReport| {
+            report.rank.fitness == LeaderFitness::Unfit
+                && report.impairment.is_none_or(|it| it == Impairment::MachineStuck || it.is_mild())
+        };
         let others = roster.membership().full_ids().filter(|id| *id != roster.own_id);
         let hung = others.filter(|id| roster.report_of_peer(*id).map_or(is_new, hangs));
         evaluates(self.cx, roster.membership()) && hung.count() >= LOST_LEADERS_MAX.into()

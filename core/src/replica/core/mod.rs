@@ -10,7 +10,7 @@ mod step;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use super::calls::{CallHandler, Calls};
+use super::calls::{CallHandler, Calls, evaluates};
 use super::consensus::{Consensus, ReplicaStorage};
 use super::context::Context;
 use super::data::applied_log::AppliedLog;
@@ -38,6 +38,7 @@ use super::start::{self, LoggedGroup, Starter};
 use crate::deliberate::{Bug, is_on};
 use crate::log::{EntryReader, RecoveredGroup};
 use crate::machine::alarm::NEVER;
+use crate::machine::standing::{ClassFit, Standing};
 use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
@@ -250,6 +251,15 @@ impl<C> Replica<C> {
     pub fn set_time(&mut self, time_ms: u64, wake_at_ms: Option<u64>) {
         self.cx.time_ms = time_ms;
         self.cx.wake_at_ms = wake_at_ms.unwrap_or(NEVER);
+    }
+
+    /// Gives the next drain the standing of a replicated object.
+    pub(crate) fn set_standing(&mut self, Standing { fit, snapshot_index }: Standing) {
+        let is_effective = evaluates(&self.cx, self.members.membership());
+        self.cx.class_fit = Some(if is_effective { fit } else { ClassFit::Fits });
+        if snapshot_index > self.snapshots.last_index() {
+            self.snapshots.want(Some(snapshot_index));
+        }
     }
 
     pub(crate) fn leads(&self) -> bool {

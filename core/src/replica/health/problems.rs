@@ -37,7 +37,7 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
-const OTHERS: [ProblemKind; 16] = [
+const OTHERS: [ProblemKind; 17] = [
     ProblemKind::Stopping,
     ProblemKind::NotAdded,
     ProblemKind::Fetching,
@@ -49,6 +49,7 @@ const OTHERS: [ProblemKind; 16] = [
     ProblemKind::Restoring,
     ProblemKind::Opening,
     ProblemKind::Lags,
+    ProblemKind::ClassDiffers,
     ProblemKind::Returning,
     ProblemKind::ProposalsWait,
     ProblemKind::InactiveSecondGroup,
@@ -221,7 +222,7 @@ impl<C> Diagnosis<'_, C> {
     pub fn delay(&self, code: Code) -> Error {
         use ProblemKind::{ProposalsWait, Returning, SnapshotNotStored, StateDiffers};
         let delays = |kind: &ProblemKind| match kind {
-            StateDiffers | Returning | ProposalsWait => false,
+            StateDiffers | ProblemKind::ClassDiffers | Returning | ProposalsWait => false,
             SnapshotNotStored | ProblemKind::LogUnreadable => true,
             _ => kind.severity() == Severity::Unready,
         };
@@ -286,6 +287,7 @@ impl<C> Diagnosis<'_, C> {
                 is_stuck() && machine.loss().is_none() && machine.restore_delay().is_none()
             }
             ProblemKind::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
+            ProblemKind::ClassDiffers => self.class_difference().is_some(),
             ProblemKind::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             ProblemKind::SnapshotsFail => self.snapshots.warning().is_some(),
             ProblemKind::SnapshotRefused => self.snapshots.full_recipients().next().is_some(),
@@ -405,6 +407,7 @@ impl<C> Diagnosis<'_, C> {
                 .map(|since| format!("a write has waited for {:.1} s", self.seconds_since(since))),
             ProblemKind::MachineStuck => self.describe_stuck_machine(),
             ProblemKind::StateDiffers => self.machine.comparisons().describe(roster.own_id),
+            ProblemKind::ClassDiffers => self.class_difference().map(String::from),
             ProblemKind::Stalled => Some(self.describe_stall(roster)),
             ProblemKind::Lags => Some(self.describe_lag(roster)),
             ProblemKind::ProposalsWait => Some(self.describe_wait(roster)),

@@ -5,6 +5,7 @@
 
 use super::diagnosis::Diagnosis;
 use crate::deliberate::{Bug, is_on};
+use crate::machine::standing::ClassFit;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::MemberRecord;
 use crate::replica::members::Roster;
@@ -28,6 +29,7 @@ impl<C> Diagnosis<'_, C> {
         let is_unfit = self.health.leader_transfer.is_stopping()
             || self.cx.is_witness()
             || self.is_out_of_service()
+            || self.class_difference().is_some()
             || self.machine.loss().is_some()
             || self.machine.comparisons().is_outvoted(self.cx.raft_id())
             || self.cx.outbox.space().refuses_since.is_some_and(lasts)
@@ -42,12 +44,22 @@ impl<C> Diagnosis<'_, C> {
             || !leads && impairment.is_some();
         if is_unfit {
             LeaderFitness::Unfit
-        } else if self.health.leader_transfer.is_drained() {
+        } else if self.health.leader_transfer.is_drained()
+            || self.cx.class_fit == Some(ClassFit::Migrates)
+        {
             LeaderFitness::Drained
         } else if is_degraded {
             LeaderFitness::Degraded
         } else {
             LeaderFitness::Fit
+        }
+    }
+
+    /// Why the class of a replicated object cannot run commands on its state.
+    pub(super) fn class_difference(&self) -> Option<&str> {
+        match &self.cx.class_fit {
+            Some(ClassFit::Differs(why)) => Some(why),
+            _ => None,
         }
     }
 

@@ -95,6 +95,11 @@ impl<'a> Roster<'a> {
         raft_id == self.own_id || self.answers(raft_id) && self.consensus.has_caught_up(raft_id)
     }
 
+    /// Whether members that run may have yet to report to this leader.
+    pub fn is_new_leader(&self) -> bool {
+        self.peers().leads_since().is_none_or(|since| self.clock.is_recent(since))
+    }
+
     /// What another member has reported to this leader, if that is still valid.
     pub fn report_of_peer(&self, raft_id: RaftId) -> Option<&'a MemberReport> {
         let peer = self.peers().get(raft_id)?;

@@ -203,6 +203,9 @@ impl HostedGroup {
     pub(super) fn drain(&mut self, effects: &mut Effects<Call>, time_ms: u64) -> bool {
         let GroupStage::Running(replica) = &mut self.stage else { return false };
         replica.set_time(time_ms, self.queue.alarm.time_ms());
+        if let Some(standing) = self.queue.alarm.standing() {
+            replica.set_standing(standing);
+        }
         self.memory.prepare(replica);
         replica.drain(effects);
         if self.asleep.is_some() {

@@ -114,6 +114,8 @@ public enum ProblemKind {
     STATE_DIFFERS(508),
     /** A callback of the previous state machine still runs, or has abandoned work. */
     MACHINE_LINGERS(509),
+    /** The class of a replicated object does not match its state. */
+    CLASS_DIFFERS(510),
     /** The catalog has not started the groups of this node yet. */
     CATALOG_STARTING(601),
     /** The catalog has lost groups, and no node runs them. */

@@ -1,0 +1,142 @@
+//! A state as a command or a query sees it: with the changes of its batch, which are tentative.
+
+use std::collections::HashSet;
+
+use libraft::Bytes;
+
+use super::delta::Delta;
+use super::state::{Change, Record, State};
+
+/// A copy of the state, and the effect that would make the state equal to it.
+///
+/// The table with the empty name has a record for each attribute, whose identity is the attribute's
+/// name in UTF-8. The language names all other tables.
+#[derive(Default)]
+pub struct Draft {
+    pub(super) state: State,
+    pub(super) effect: Vec<u8>,
+    pub(super) has_changed_records: bool,
+}
+
+pub(super) struct Savepoint {
+    state: State,
+    effect_bytes: usize,
+    has_changed_records: bool,
+}
+
+impl Draft {
+    pub(super) fn of(state: &State) -> Draft {
+        Draft { state: state.clone(), ..Draft::default() }
+    }
+
+    /// The record with this identity.
+    pub fn get(&self, table: &[u8], identity: &[u8]) -> Option<&Record> {
+        self.state.get(table, identity).map(|(_, record)| record)
+    }
+
+    /// How many records a table has.
+    pub fn count(&self, table: &[u8]) -> usize {
+        self.state.tables.get(table).map_or(0, |table| table.records.size())
+    }
+
+    /// The record that follows a position, or the first one, and its own position. A position stays
+    /// valid whatever is added or removed.
+    pub fn next(&self, table: &[u8], after: Option<u64>, reverse: bool) -> Option<(u64, &Record)> {
+        self.state.next(table, after, reverse)
+    }
+
+    /// Adds a record at the end. If its identity is there already, only the value changes.
+    pub fn put(&mut self, table: &[u8], record: Record) {
+        let name = || Bytes::copy_from_slice(table);
+        let Some(old) = self.get(table, &record.identity) else {
+            return self.change_record(Change::Add { table: name(), record });
+        };
+        if old.value != record.value {
+            let Record { identity, value, .. } = record;
+            let delta = Delta::between(&old.value, &value);
+            self.state.set_value(table, &identity, value).expect("the record is there");
+            Change::Update { table: name(), identity, delta }.encode(&mut self.effect);
+            self.has_changed_records = true;
+        }
+    }
+
+    /// Returns whether there was such a record.
+    pub fn remove(&mut self, table: &[u8], identity: &[u8]) -> bool {
+        let Some(record) = self.get(table, identity) else { return false };
+        let identity = record.identity.clone();
+        self.change_record(Change::Remove { table: Bytes::copy_from_slice(table), identity });
+        true
+    }
+
+    /// Makes these the records of a table. The effect has nothing of those that keep their order.
+    pub fn replace(&mut self, table: &[u8], records: Vec<Record>) {
+        let mut kept = HashSet::new();
+        let mut last_position = 0;
+        for record in &records {
+            match self.state.get(table, &record.identity) {
+                Some((position, old)) if position > last_position && old.key == record.key => {
+                    last_position = position;
+                    kept.insert(position);
+                }
+                _ => break,
+            }
+        }
+        if kept.is_empty() && self.count(table) > 0 {
+            self.change_record(Change::Clear { table: Bytes::copy_from_slice(table) });
+        }
+        let old = self.state.tables.get(table).cloned().unwrap_or_default();
+        for (_, record) in old.records.iter().filter(|(position, _)| !kept.contains(*position)) {
+            self.remove(table, &record.identity);
+        }
+        for record in records {
+            self.put(table, record);
+        }
+    }
+
+    /// Adds a timer that makes `call` at a time of the commands' clock. Returns its number.
+    pub fn schedule(&mut self, time_ms: u64, call: Bytes) -> u64 {
+        let number = self.take_number(0);
+        self.change(Change::Schedule { number, time_ms, call });
+        number
+    }
+
+    /// Removes a timer. Returns whether there was one with this number.
+    pub fn cancel(&mut self, number: u64) -> bool {
+        let has_timer = self.state.has_timer(number);
+        if has_timer {
+            self.change(Change::Cancel { number });
+        }
+        has_timer
+    }
+
+    /// A number above all earlier ones. It is stored with the counters, at the end of the batch.
+    pub(super) fn take_number(&mut self, least: u64) -> u64 {
+        let counters = &mut self.state.counters;
+        counters.number = least.max(counters.number + 1);
+        counters.number
+    }
+
+    pub(super) fn change(&mut self, change: Change) {
+        change.encode(&mut self.effect);
+        self.state.apply(change).expect("a draft makes only changes that fit it");
+    }
+
+    fn change_record(&mut self, change: Change) {
+        self.has_changed_records = true;
+        self.change(change);
+    }
+
+    pub(super) fn savepoint(&self) -> Savepoint {
+        Savepoint {
+            state: self.state.clone(),
+            effect_bytes: self.effect.len(),
+            has_changed_records: self.has_changed_records,
+        }
+    }
+
+    pub(super) fn roll_back(&mut self, to: Savepoint) {
+        self.state = to.state;
+        self.effect.truncate(to.effect_bytes);
+        self.has_changed_records = to.has_changed_records;
+    }
+}
