@@ -52,7 +52,8 @@ pub fn run(call: &CallArguments, timeout: Option<Duration>) -> CliResult<()> {
     // of another kind, which an entry that it does not understand might stop.
     let answer = client.query(group_id, &data).timeout(time_left()).wait().map_err(NodeError)?;
     let mut fields = decode(&answer.result)?;
-    if field(&fields, "is_command") == true {
+    let is_for_leader = fields.contains_key("ask_leader") && fields.contains_key("refused");
+    if is_for_leader || field(&fields, "is_command") == true {
         let options = match &call.idempotency_key {
             Some(key) => ProposeOptions::new().with_idempotency_key(key),
             None => ProposeOptions::new().with_idempotent(true),

@@ -118,11 +118,6 @@ impl NativeReader {
         NativeReader::new(SnapshotReader::new(info, io::Cursor::new(data)), Cancellation::default())
     }
 
-    /// Makes `data` the next bytes that are read.
-    fn unread(&self, data: &[u8]) {
-        self.reader.lock().unread(data);
-    }
-
     /// Reads up to `size` bytes. Fewer are returned only at the end of the snapshot.
     pub fn read<'py>(&self, py: Python<'py>, size: usize) -> PyResult<Bound<'py, PyBytes>> {
         let read = py.detach(|| {

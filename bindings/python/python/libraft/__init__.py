@@ -60,14 +60,17 @@ from libraft.objects import (
     CommandError,
     Context,
     Method,
+    NotYet,
     ObjectStateMachine,
     Replicated,
     command,
     connect,
     context,
+    migration,
     proxy,
     query,
     replicate,
+    state,
 )
 from libraft.records import (
     Backup,
@@ -168,6 +171,9 @@ __all__ = [
     "remove_backups",
     "replicate",
     "version",
+    "NotYet",
+    "migration",
+    "state",
 ]
 
 __version__ = version()

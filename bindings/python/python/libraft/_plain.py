@@ -1,4 +1,4 @@
-"""The encodings of replicated objects: JSON for calls, and plain data for the default snapshot.
+"""The encodings of replicated objects below feature level 3: JSON for calls, and plain snapshots.
 
 docs/internals/formats.md describes both. Their limits are fixed, and below those of any
 interpreter, so that all members accept the same values.

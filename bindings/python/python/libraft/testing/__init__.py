@@ -10,13 +10,17 @@ pytest finds the fixture `libraft_cluster` once libraft is installed. `Cluster` 
 need no test framework.
 """
 
-from libraft._libraft import Entry
+import datetime
+from typing import Any
+
+from libraft._libraft import Entry, allow_test_clock
+from libraft.calls import Group
 from libraft.catalog import AnyMachine
 from libraft.machine import _alarm_of
 from libraft.testing.async_cluster import AsyncCluster
 from libraft.testing.cluster import Cluster, ClusterNode
 
-__all__ = ["AsyncCluster", "Cluster", "ClusterNode", "entries", "wake_time_ms"]
+__all__ = ["AsyncCluster", "Cluster", "ClusterNode", "advance_clock", "entries", "wake_time_ms"]
 
 
 def entries(
@@ -33,6 +37,17 @@ def entries(
         Entry(one, index=index, is_effect=is_effect, **numbers)
         for index, one in enumerate(data, first_index)
     ]
+
+
+def advance_clock(group: Group, delay: float | datetime.timedelta) -> Any:
+    """Experimental: moves the clock of a replicated object forwards, by seconds, for good.
+
+    Returns a future, which completes when the timers that are due have run. The group's leader must
+    be in this process.
+    """
+    allow_test_clock()
+    seconds = delay.total_seconds() if isinstance(delay, datetime.timedelta) else delay
+    return group.propose(f"advance the clock by {round(seconds * 1000)}", idempotent=True)
 
 
 def wake_time_ms(machine: AnyMachine) -> int | None:

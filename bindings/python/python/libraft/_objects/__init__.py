@@ -1,0 +1,1 @@
+"""The parts of replicated objects. `libraft.objects` has their public names."""
