@@ -46,7 +46,7 @@ export function hostMachine(given: StateMachine): HostedMachine {
 
 function evaluatesFromOf(machine: AnyMachine): number | undefined {
   const version = machine.evaluatesFrom ?? undefined;
-  if (version === undefined) return undefined;
+  if (version === undefined || IS_OBJECT in machine) return version;
   if (!Number.isInteger(version) || version < 0 || version >= 2 ** 32) {
     throw invalidArgument(`evaluatesFrom must be a machineVersion, not ${kindOf(version)}`);
   }

@@ -1,22 +1,23 @@
 /**
- * The encodings of replicated objects: JSON for calls, and plain data for the default snapshot.
- * docs/internals/formats.md describes both.
+ * The encodings of replicated objects below feature level 3: exact JSON for calls, and plain data
+ * for the default snapshot. docs/internals/formats.md describes both.
  *
  * @internal
  */
 
+import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 
-const DEPTH_MAX = 64;
+export const DEPTH_MAX = 64;
 const INTEGER = /^-?(0|[1-9]\d{0,599})$/;
 const MAGIC = 'libraft javascript object 1';
 /** Marks a large integer while it passes through `JSON.parse`. No caller can guess it. */
 const BIG = randomUUID();
-const PLAIN_PROPERTY = { writable: true, enumerable: true, configurable: true };
+export const PLAIN_PROPERTY = { writable: true, enumerable: true, configurable: true };
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** How to make each kind of object, by the name in its row. A row of bytes has them in base64. */
-const MAKERS: Record<string, (first?: any) => any> = {
+export const MAKERS: Record<string, (first?: any) => any> = {
   Object: () => ({}),
   Dictionary: () => Object.create(null),
   Array: (length = 0) => new Array(length),
@@ -28,8 +29,8 @@ const MAKERS: Record<string, (first?: any) => any> = {
 };
 const KINDS = new Map(Object.keys(MAKERS).map((k) => [Object.getPrototypeOf(MAKERS[k]!()), k]));
 
-const plainKind = (value: object) => KINDS.get(Object.getPrototypeOf(value));
-const typeName = (value: any): string => value?.constructor?.name ?? typeof value;
+export const plainKind = (value: object) => KINDS.get(Object.getPrototypeOf(value));
+export const typeName = (value: any): string => value?.constructor?.name ?? typeof value;
 
 /** Throws a TypeError for what JSON would lose or change, except for undefined properties. */
 export function toJson(value: any, path: string, depth = 1): string {
@@ -54,6 +55,15 @@ export function toJson(value: any, path: string, depth = 1): string {
 
 /** Returns undefined for anything but JSON within the limits. Large integers become bigints. */
 export function fromJson(data: Uint8Array): any {
+  return fromText(textOf(data));
+}
+
+/** Bytes that are not UTF-8 become the empty text, which is not JSON either. */
+export function textOf(data: Uint8Array): string {
+  return isUtf8(data) ? UTF8.decode(data) : '';
+}
+
+export function fromText(json: string): any {
   let isInString = false;
   let depth = 0;
   const scan = (token: string): string => {
@@ -68,7 +78,7 @@ export function fromJson(data: Uint8Array): any {
   };
   const revive = (_: string, value: any) => (value?.[0] === BIG ? BigInt(value[1]) : value);
   try {
-    const text = UTF8.decode(data).replace(/\\.|["[\]{}]|-?\d[\d.eE+-]*/g, scan);
+    const text = json.replace(/\\.|["[\]{}]|-?\d[\d.eE+-]*/g, scan);
     return JSON.parse(text, text.includes(BIG) ? revive : undefined);
   } catch (error) {
     if (error instanceof RangeError) throw error; // only this member lacks memory or stack

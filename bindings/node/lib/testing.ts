@@ -10,9 +10,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runtime } from './bridge';
 import { call, submit, withDeadline, type CallOptions } from './call';
+import { invalidArgument, kindOf } from './error';
 import type { Handle } from './handle';
 import type { Awaitable, Catalog, Group, GroupFactory, GroupOptions, Id } from './index';
 import type { InitialMember, Node, NodeOptions, StateMachine, Store } from './index';
+import { addon } from './objects/native';
 
 type ChosenByCluster = 'nodeId' | 'listenAddress' | 'logDirectory' | 'snapshotDirectory';
 type Start<T> = (node: ClusterNode) => Awaitable<T>;
@@ -223,6 +225,22 @@ export class ClusterNode {
   onStop(cleanup: () => Awaitable<unknown>): void {
     this.cleanups.push(cleanup);
   }
+}
+
+/**
+ * Moves the clock of a replicated object forward, for good. Resolves when the timers that this
+ * makes due have fired. The object's leader must run in this process.
+ *
+ * @param target The object's group, or what `replicate` has returned.
+ * @experimental
+ */
+export async function advanceClock(target: Group | { group: Group }, ms: number): Promise<void> {
+  if (!Number.isSafeInteger(ms) || ms < 0) {
+    throw invalidArgument(`the clock advances by whole milliseconds, not by ${kindOf(ms)}`);
+  }
+  addon.allowTestClock();
+  const group = 'group' in target ? target.group : target;
+  await group.propose(`advance the clock by ${ms}`, { idempotent: true });
 }
 
 function remove(folder: string): Promise<void> {

@@ -12,11 +12,13 @@
 //! | `proposer.rs` | proposals and reads, which are the hot path |
 //! | `request.rs` | a callback that JavaScript has yet to answer |
 //! | `machine.rs`, `stream.rs`, `storage.rs` | state machines, their snapshots, and storages |
+//! | `objects.rs` | the records of a replicated object |
 
 mod bridge;
 mod columns;
 mod machine;
 mod mailbox;
+pub mod objects;
 mod proposer;
 mod request;
 mod storage;

@@ -17,7 +17,8 @@ use crate::request::{Host, HostId, Waiter};
 use crate::stream;
 
 /// `HostedMachine` of `lib/native.ts`, which `lib/machine-host.ts` has checked.
-pub type HostedMachine<'a> = (HostId, String, bool, Option<u32>, Option<&'a External<Alarm>>, bool);
+/// `Infinity` as `evaluates_from` converts to `EVALUATES_FROM_LEVEL`.
+pub type HostedMachine<'a> = (HostId, String, bool, Option<f64>, Option<&'a External<Alarm>>, bool);
 
 pub struct JsMachine {
     host: Arc<Host>,
@@ -39,7 +40,7 @@ impl JsMachine {
             host,
             kind,
             has_concurrent_queries,
-            evaluates_from: evaluates_from.map(u64::from),
+            evaluates_from: evaluates_from.map(|version| version as u64),
             alarm: alarm.map(|it| Alarm::clone(it)),
         });
         if is_object { machine.with_call_identity(objects::call_identity) } else { machine }

@@ -5,26 +5,32 @@
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const { readFileSync } = require('node:fs');
-const { Readable } = require('node:stream');
 const test = require('node:test');
-const { ObjectStateMachine, Refusal, connect, context, replicate } = require('libraft');
-const { cleanup, folder, storeOptions, textOf } = require('./support.js');
+const { CommandError, NotYet, ObjectStateMachine, connect, context, replicate } = require('libraft');
+const { advanceClock } = require('libraft/testing');
+const { Members, Scripted, script, scripted } = require('./records.js');
+const { cleanup, eventually, folder, storeOptions, textOf } = require('./support.js');
 
 class SoldOut extends Error {}
 
+class Order {
+  placed = new Date(5);
+}
+
 const FAILURES = {
   own: () => {
-    throw new SoldOut('no pears');
+    throw Object.assign(new (class Late extends SoldOut {})('no pears'), { item: 'pear', retry() {} });
   },
   range: () => new Array(-1),
-  map: () => ({ ids: new Map() }),
+  result: () => ({ ids: new WeakMap() }),
   stack: () => FAILURES.stack() + 1,
   memory: () => new ArrayBuffer(2 ** 52),
   disk: () => readFileSync(`${__filename}/missing`),
 };
 
-class Shop {
-  static commands = ['addItem', 'spoil', 'draw'];
+class Shop extends Scripted {
+  static types = [SoldOut, Order];
+  static commands = ['addItem', 'take', 'spoil', 'draw'];
   static queries = ['count', 'echo'];
   static machineVersions = { draw: 2 };
   stock = new Map();
@@ -33,13 +39,19 @@ class Shop {
     return this.stock.set(name, this.count(name) + count).get(name);
   }
 
+  take(name) {
+    this.addItem('attempts');
+    if (!this.stock.delete(name)) throw new NotYet();
+    return name;
+  }
+
   spoil(how) {
     this.addItem('spoiled');
     return FAILURES[how]();
   }
 
   draw() {
-    return [context().timeMs, context().random(), context().random()];
+    return [context().timeMs, context().random(), context().index];
   }
 
   count(name) {
@@ -69,16 +81,6 @@ async function client(t) {
   return shop;
 }
 
-const call = (method, args = [], more = {}) => JSON.stringify({ method, args, time_ms: 5, seed: 6, ...more });
-const entry = (data, machineVersion = 1) => ({ data: Buffer.from(data), index: 1n, machineVersion });
-
-async function copy(from, to) {
-  const chunks = [];
-  await from.saveSnapshot({ write: (chunk) => chunks.push(Buffer.from(chunk)) });
-  const bytes = [...Buffer.concat(chunks)].map((byte) => Buffer.of(byte));
-  await to.restoreSnapshot(Readable.from(bytes, { objectMode: false }));
-}
-
 for (const open of [member, client]) {
   test(`a ${open.name} calls, applies a key once, and follows a query`, async (t) => {
     const shop = await open(t);
@@ -97,65 +99,95 @@ for (const open of [member, client]) {
     await assert.rejects(shop.count.options({ signal: AbortSignal.abort() })('a'), { code: 'CANCELLED' });
   });
 
-  test(`the values of a ${open.name} are JSON, and others are refused by name`, async (t) => {
+  test(`the values of a ${open.name} arrive as they are, and others are refused by name`, async (t) => {
     const shop = await open(t);
     const exact = [-(10n ** 599n), 2n ** 53n, 2 ** 53 - 1, 2 ** 60, 0.1, '\ud800\\"[12345678901234567890'.repeat(70)];
-    for (const value of [exact, undefined, null, JSON.parse('{"__proto__":1}')]) {
+    const typed = [undefined, new Set([new Order()]), new Map([['a', Buffer.of(1)]]), new Map([[[1], Uint8Array.of(2)]])];
+    for (const value of [exact, typed, undefined, null, JSON.parse('{"__proto__":1}')]) {
       assert.deepEqual(await shop.echo(value), value);
     }
+    assert.deepEqual([...(await shop.echo(new Map([['b', 1], ['1', 2]]))).keys()], ['b', '1']);
+    assert.equal(await shop.addItem('pear', undefined, 'ignored'), 1);
     const cycle = [];
     cycle.push(cycle);
-    const wrong = { NaN, digits: 10n ** 600n, Date: new Date(), undefined: [undefined], nested: cycle };
+    const wrong = { NaN, digits: 10n ** 600n, RegExp: /a/, Shop: new Shop(), Function: () => 1, nested: cycle };
     for (const [name, value] of Object.entries(wrong)) {
       await assert.rejects(shop.echo(value), { code: 'INVALID_ARGUMENT', message: RegExp(name) });
     }
   });
 
-  test(`errors reach a ${open.name}, and undo nothing`, async (t) => {
+  test(`errors reach a ${open.name} with their class and stack, and undo their command`, async (t) => {
     const shop = await open(t);
-    await assert.rejects(shop.spoil('own'), { name: 'CommandError', typeName: 'SoldOut', message: 'no pears' });
-    await assert.rejects(shop.spoil('range'), { typeName: 'RangeError' });
-    await assert.rejects(shop.spoil('map'), { typeName: 'TypeError', message: /ids is of type Map/ });
-    await assert.rejects(shop.addItem(), { code: 'ENTRY_REFUSED' });
+    const own = { name: 'CommandError', typeName: 'Late', message: 'no pears', item: 'pear', stack: /at Object.own/ };
+    for (const expected of [own, SoldOut, CommandError]) await assert.rejects(shop.spoil('own'), expected);
+    for (const how of ['range', 'stack', 'memory']) await assert.rejects(shop.spoil(how), RangeError);
+    await assert.rejects(shop.spoil('disk'), { name: 'CommandError', code: 'ENOTDIR' });
+    await assert.rejects(shop.spoil('result'), { typeName: 'TypeError', message: /ids is of type WeakMap/ });
+    await assert.rejects(shop.command(script(() => void shop.addItem('spoiled'))), /cannot call a proxy/);
     await assert.rejects(shop.count('a', 'b'), { code: 'ENTRY_REFUSED' });
-    await assert.rejects(shop.count.watch().next(), { code: 'ENTRY_REFUSED' });
-    assert.equal(await shop.count('spoiled'), 3);
+    await assert.rejects(shop.count.watch('a', 'b').next(), { code: 'ENTRY_REFUSED' });
+    assert.equal(await shop.count('spoiled'), 0);
+  });
+
+  test(`a command of a ${open.name} waits for a change, until its timeout or its signal`, async (t) => {
+    const shop = await open(t);
+    const keyed = shop.take.options({ idempotencyKey: 'take-1' });
+    await assert.rejects(keyed.options({ timeoutMs: 1500 })('pear'), { code: 'TIMEOUT', outcome: 'rejected' });
+    await assert.rejects(shop.take.options({ signal: AbortSignal.timeout(200) })('pear'), { code: 'CANCELLED' });
+    const taken = keyed.options({ timeoutMs: Infinity })('pear');
+    for (const name of ['plum', 'pear']) await shop.addItem(name);
+    assert.deepEqual([await taken, await shop.count('attempts')], ['pear', 1]);
   });
 }
 
-test('an error that others may not have stops the member', async (t) => {
-  for (const how of ['stack', 'memory', 'disk']) {
-    await assert.rejects((await member(t)).spoil(how), { code: 'APPLY_FAILED' }, how);
+test("each command has the leader's time and an index of its own", async () => {
+  const members = new Members(new Shop());
+  const results = await members.evaluate(...new Array(2).fill('{"method":"draw","time_ms":9}'));
+  const [first, second] = results.map((result) => JSON.parse(result).value);
+  assert.ok(first[0] === members.timeMs && first[1] !== second[1] && first[2] < second[2]);
+});
+
+test('a call can revive only allowed classes, and only its own values', async () => {
+  const members = new Members(new Shop());
+  const hints = [[['args', 0], 'Instance', 'Shop'], [['args', 0], 'Instance', 'SoldOut'], [['args', 0], 'Array']];
+  for (const hint of [...hints, [['args', 0, '__proto__', 'x'], 'undefined'], [['args', 0, '__proto__'], 'Set'], 5]) {
+    const call = JSON.stringify({ method: 'addItem', args: [{}], types: [hint] });
+    await assert.rejects(members.propose(call), { code: 'ENTRY_REFUSED' }, call);
   }
 });
 
-test('invalid entries are refused, and change nothing', () => {
-  const counts = ['NaN', '1e999', '9'.repeat(601), '9'.repeat(1e6), '0'.padEnd(20, '9'), '['.repeat(63) + ']'.repeat(63)];
-  const invalid = [
-    ...[[0xff], '[]', 'null', '{', '['.repeat(1e6), '"'.padEnd(4e6, '\\"')],
-    ...counts.map((count) => call('addItem', ['pear', 77]).replace('77', count)),
-    ...['count', 'unmarked', 'constructor', '__proto__', 'toString', '_addItem', 'stock', null].map((name) => call(name, ['a'])),
-    ...['kwargs', 'args', 'seed', 'time_ms'].map((name) => call('addItem', ['pear'], { [name]: null })),
-    ...[call('draw'), call('addItem'), call('spoil', ['own', 1]), call('addItem', new Array(1e6).fill(0))],
-  ];
-  const shop = new Shop();
-  const machine = new ObjectStateMachine(shop);
-  for (const data of invalid) assert.ok(machine.apply([entry(data)])[0] instanceof Refusal, `${data}`.slice(0, 99));
-  assert.ok(JSON.parse(machine.query(Buffer.from(call('add_item', ['pear'])))).is_command);
-  assert.equal(shop.stock.size, 0);
+test('a timer survives a restart and fires once, unless it is cancelled or its command fails', async (t) => {
+  const path = folder(t);
+  const before = await member(t, new Shop(), path);
+  const set = (name) => (it) => context().callLater(3_600_000, it.addItem, name, 2);
+  await before.command(script(set('pear')));
+  const cancelled = await before.command(script(set('plum')));
+  assert.deepEqual(await before.command(script(() => [cancelled, cancelled].map(context().cancel))), [true, false]);
+  await assert.rejects(before.command(script((it) => set('fig')(it).missing.name)), TypeError);
+  await assert.rejects(before.command(script(() => context().callAt(0, 'unmarked'))), /a timer needs a command/);
+  await before.group.takeSnapshot();
+  await before.close();
+  const shop = await member(t, new Shop(), path);
+  for (const expected of [[], [['pear', 2]], [['pear', 2]]]) {
+    await advanceClock(shop, 2_000_000);
+    assert.deepEqual(await shop.query(script((it) => [...it.stock])), expected);
+  }
 });
 
-test('an older program refuses a new command as the newer one does', () => {
-  class Older {
-    static commands = ['other'];
-    other() {}
-  }
-  const draw = (instance, version) => new ObjectStateMachine(instance).apply([entry(call('draw'), version)])[0];
-  assert.deepEqual(draw(new Older(), 1), draw(new Shop(), 1));
-  assert.equal(draw(new Shop(), 2), draw(new Shop(), 2));
-  const [timeMs, first, second] = JSON.parse(draw(new Shop(), 2)).value;
-  assert.ok(timeMs === 5 && first !== second && first >= 0 && first < 1);
-  assert.throws(context, { code: 'INVALID_ARGUMENT' });
+test('a timer fires without a caller, and its exception is a warning', async (t) => {
+  const shop = await member(t);
+  const warned = once(process, 'warning');
+  await shop.command(script((it) => [context().callLater(20, 'spoil', 'own'), context().callLater(40, it.addItem, 'a')]));
+  await eventually('the timer has fired', async () => (await shop.count('a')) === 1);
+  assert.match((await warned)[0].message, /the timer of spoil has thrown .*no pears/);
+  assert.equal(await shop.count('spoiled'), 0);
+});
+
+test('a context is of no use after its command', async () => {
+  const state = scripted(() => ({}));
+  let kept;
+  await state.run(() => void (kept = context()));
+  await assert.rejects(state.ask(() => kept.callAt(0, 'command')), /has ended/);
 });
 
 test('classes that cannot work are refused at once', () => {
@@ -169,47 +201,16 @@ test('classes that cannot work are refused at once', () => {
     'not in `commands`': class extends Shop { static machineVersions = { drew: 3 }; },
     'or neither': class extends Shop { saveSnapshot() {} },
     'a\\[0\\] is of type RegExp': class extends Shop { a = [/a/]; },
+    'a\\[0\\] is of type Function': class extends Shop { a = [() => 1]; },
+    '#paid': class extends Shop { static types = [class Hold { #paid; pay() { this.#paid = true; } }]; },
+    'two classes': class extends Shop { static types = [class Order {}]; },
+    consecutive: class extends Shop { static migrations = { 1: 'unmarked', 3: 'unmarked' }; },
     'a.b is not a plain': class extends Shop { a = { get b() { return 1; } }; },
     'shares its bytes': class extends Shop { a = [bytes, bytes.subarray(1)]; },
   };
   for (const [text, Wrong] of Object.entries(wrong)) {
     assert.throws(() => new ObjectStateMachine(new Wrong()), { code: 'INVALID_ARGUMENT', message: RegExp(text) });
   }
-});
-
-test('the default snapshot keeps types, order, aliases and cycles', async () => {
-  const machines = [new ObjectStateMachine(new Shop()), new ObjectStateMachine(new Shop())];
-  const [before, after] = machines.map((machine) => machine.object);
-  const shared = Object.freeze({ z: undefined, a: 'é\u2028\n\ud800' });
-  before.stock.set(2, shared).set(shared, new Set([3n, -0, NaN, shared])).set('self', before);
-  before.more = [-0, -Infinity, , new Date(5), Uint8Array.of(1), Buffer.from('a'), Object.create(null), ['row', 0]];
-  before.more.push(JSON.parse('{"__proto__":[]}'));
-  await copy(...machines);
-  assert.deepEqual(after, before);
-  const [[, value], [key], [, self]] = after.stock;
-  assert.ok(value === key && self === after && Object.isFrozen(key));
-  assert.deepEqual(Object.keys(key), ['z', 'a']);
-});
-
-test('another type is named with its path long before a snapshot', async () => {
-  const warned = once(process, 'warning');
-  class Queues extends Shop {
-    addItem() {
-      this.stock.set('a', { last: new URL('a:b') });
-    }
-  }
-  new ObjectStateMachine(new Queues()).apply([entry(call('addItem'))]);
-  assert.match((await warned)[0].message, /after addItem, Queues.stock.a.last is of type URL/);
-});
-
-test('a restore keeps what a newer constructor adds, and nothing else', async () => {
-  const shops = [new Shop(), Object.assign(new Shop(), { orders: [] })];
-  const machines = shops.map((shop) => new ObjectStateMachine(shop));
-  const [older, newer] = machines.map((machine) => machine.object);
-  delete older.stock;
-  newer.late = newer.orders.push(1);
-  await copy(...machines);
-  assert.deepEqual({ ...newer }, { orders: [] });
 });
 
 class OwnSnapshot extends Shop {
@@ -237,13 +238,13 @@ for (const Class of [Shop, OwnSnapshot]) {
   });
 }
 
-test('state that a compiler has hidden from the snapshot fails at its first use', () => {
+test('state that a compiler has hidden from the snapshot fails at its first use', async () => {
   const hidden = new WeakMap();
   class Compiled {
     static queries = ['count'];
     constructor() { hidden.set(this, { count: 2 }); }
     count() { return hidden.get(this).count; }
   }
-  const answer = new ObjectStateMachine(new Compiled()).query(Buffer.from('{"method":"count"}'));
+  const answer = await new ObjectStateMachine(new Compiled()).query(Buffer.from('{"method":"count"}'));
   assert.equal(JSON.parse(answer).error.type, 'TypeError');
 });

@@ -90,3 +90,11 @@ test('the test in the guide to testing passes', async (t) => {
   const { stdout } = await run(process.execPath, ['counter.mjs'], { cwd: path, env });
   assert.match(stdout, /pass 1\n/);
 });
+
+test('the tests of the job queue in the guide to objects pass', async (t) => {
+  const path = project(t);
+  for (const name of ['jobs.mjs', 'jobs.test.mjs']) copyFileSync(join(ROOT, 'examples/node/objects', name), join(path, name));
+  const env = { ...process.env, TMPDIR: path, NODE_TEST_CONTEXT: undefined };
+  const { stdout } = await run(process.execPath, ['jobs.test.mjs'], { cwd: path, env });
+  assert.match(stdout, /pass 2\n/);
+});
