@@ -3,7 +3,6 @@
 import asyncio
 import collections
 import errno
-import io
 import json
 import math
 import time
@@ -16,6 +15,7 @@ import pytest
 from conftest import ALONE, fails
 from libraft import Code
 from libraft.testing import entries
+from object_rig import restore, saved
 
 if TYPE_CHECKING:
     from numbers import Number
@@ -83,17 +83,6 @@ def call(method: object, *args: object, **fields: object) -> bytes:
     return json.dumps({"method": method, "args": args, "time_ms": 5, "seed": 6, **fields}).encode()
 
 
-def saved(instance: object) -> bytes:
-    writer: Any = io.BytesIO()
-    libraft.ObjectStateMachine(instance).save_snapshot(writer)
-    return bytes(writer.getvalue())
-
-
-def restore(machine: libraft.ObjectStateMachine, snapshot: bytes) -> None:
-    reader: Any = io.BytesIO(snapshot)
-    machine.restore_snapshot(reader)
-
-
 def test_calls_block_or_are_awaited_and_a_key_applies_once(shop: Shop) -> None:
     assert shop.add_item("pear") == shop.add_item(name="pear", count=0, dry_run=True) == 1
     assert asyncio.run(shop.add_item.aio("pear", 2)) == 3
@@ -115,7 +104,7 @@ def test_a_key_belongs_to_a_method_and_its_arguments_also_after_a_restart(tmp_pa
             add_item("pear", 3)
         with fails(Code.IDEMPOTENCY_CONFLICT):
             shop.add_item.options(idempotency_key="order-2")("key")
-        assert [shop.count("pear"), shop.count("spoiled")] == [2, 1]
+        assert [shop.count("pear"), shop.count("spoiled")] == [2, 0]
 
     member = replicate(Shop(), tmp_path)
     with member as shop:
@@ -164,8 +153,9 @@ def test_values_are_json_and_others_are_refused_by_name(shop: Shop) -> None:
             shop.echo(value)
 
 
-def test_errors_reach_the_caller_and_undo_nothing(shop: Shop) -> None:
+def test_errors_reach_the_caller_and_change_nothing(shop: Shop) -> None:
     expected = {"key": "KeyError: 'pear'", "owner": "PermissionError: not", "": "TypeError.*'ids'"}
+    expected |= {how: type(error).__name__ for how, error in ERRORS.items() if how not in expected}
     for how, text in expected.items():
         with pytest.raises(libraft.CommandError, match=text):
             shop.spoil(how)
@@ -175,14 +165,13 @@ def test_errors_reach_the_caller_and_undo_nothing(shop: Shop) -> None:
     for method in (untyped.add_item, untyped.count):
         with pytest.raises(libraft.RefusedError, match="do not fit"):
             method(colour="red")
-    assert shop.count("spoiled") == 3
+    assert shop.count("spoiled") == 0
 
 
 @pytest.mark.parametrize("how", ["memory", "recursion", "disk", "access", "interrupt"])
-def test_an_error_that_others_may_not_have_stops_the_member(tmp_path: Path, how: str) -> None:
-    with replicate(Shop(), tmp_path) as shop:
-        with fails(Code.APPLY_FAILED, type(ERRORS[how]).__name__):
-            shop.spoil(how)
+def test_below_level_3_an_error_that_others_may_not_have_stops_the_member(how: str) -> None:
+    with pytest.raises(type(ERRORS[how])):
+        libraft.ObjectStateMachine(Shop()).apply(entries(call("spoil", how)))
 
 
 def test_invalid_entries_are_refused_and_change_nothing() -> None:
@@ -243,6 +232,7 @@ def test_classes_that_cannot_work_are_refused_at_once() -> None:
 
 def test_the_default_snapshot_keeps_types_order_aliases_and_cycles() -> None:
     before: Any = Shop()
+    of_before = libraft.ObjectStateMachine(before)
     before.plain = {"z": (1, [2.0]), 3: b"\xff", (4,): -0.0, None: bytearray(b"a"), "n": math.nan}
     before.more = [1 << 70, "\ud83d\ude00", True, {1, 2}, frozenset({(3,)}), ["row", 0]]
     before.alias, before.huge = before.plain["z"][1], 10**5000
@@ -251,7 +241,7 @@ def test_the_default_snapshot_keeps_types_order_aliases_and_cycles() -> None:
         link.append(link := [])
     link.append(before.chain)
     after: Any = Shop()
-    restore(libraft.ObjectStateMachine(after), saved(before))
+    restore(libraft.ObjectStateMachine(after), saved(of_before))
     assert repr([after.plain, after.more]) == repr([before.plain, before.more])
     assert after.alias is after.plain["z"][1] and after.huge == before.huge
     link = after.chain
@@ -262,21 +252,9 @@ def test_the_default_snapshot_keeps_types_order_aliases_and_cycles() -> None:
 
 def test_equal_sets_have_equal_snapshots() -> None:
     shops: list[Any] = [Shop(), Shop()]
+    one, other = map(libraft.ObjectStateMachine, shops)
     shops[0].ids, shops[1].ids = set([0, 8]), set([8, 0])  # noqa: C405
-    assert list(shops[0].ids) != list(shops[1].ids) and saved(shops[0]) == saved(shops[1])
-
-
-def test_another_type_is_named_with_its_path_long_before_a_snapshot() -> None:
-    class Queues(Shop):
-        @libraft.command
-        def open(self) -> None:
-            self.queues = {"a": [collections.deque[int]()]}
-
-    queues = Queues()
-    with pytest.warns(match=r"after open, Queues.queues\['a'\]\[0\] is of type deque"):
-        libraft.ObjectStateMachine(queues).apply(entries(call("open")))
-    with fails(Code.INVALID_ARGUMENT, "deque"):
-        libraft.ObjectStateMachine(queues)
+    assert list(shops[0].ids) != list(shops[1].ids) and saved(one) == saved(other)
 
 
 def test_a_restore_keeps_what_a_newer_constructor_adds_and_nothing_else() -> None:
@@ -285,14 +263,13 @@ def test_a_restore_keeps_what_a_newer_constructor_adds_and_nothing_else() -> Non
             super().__init__()
             self.orders: list[int] = []
 
-    older, newer, writer = Shop(), Newer(), io.BytesIO()
+    older, newer = Shop(), Newer()
     of_older: Any = libraft.ObjectStateMachine(older)
     machine = libraft.ObjectStateMachine(newer)
     del older.stock
-    of_older.save_snapshot(writer)
     newer.orders.append(1)
     vars(newer)["late"] = 1
-    restore(machine, writer.getvalue())
+    restore(machine, saved(of_older))
     assert vars(newer) == {"orders": []}
 
 

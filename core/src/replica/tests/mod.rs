@@ -17,6 +17,7 @@ mod leader_transfer;
 mod log_limits;
 mod members;
 mod messages;
+mod objects;
 mod pauses;
 mod planner;
 mod problems;

@@ -9,6 +9,7 @@ use raft::eraftpb::Entry;
 
 use super::random::Chance;
 use crate::log::{EntryReader, HardState, LogAdmission, Record, RecoveredGroup};
+use crate::machine::standing::Standing;
 use crate::machine::{Batch, Evaluation, MachineKind, Refusal};
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::*;
@@ -194,6 +195,8 @@ pub struct Node {
     /// What its clock shows, and the time of its state machine's alarm.
     pub time_ms: u64,
     pub wake_at_ms: Option<u64>,
+    /// Set if its state machine is that of a replicated object.
+    pub standing: Option<Standing>,
     /// The state of an on-disk state machine that survives a crash.
     pub machine_durable: Machine,
     pub store: BTreeMap<Uuid, StoredSnapshot>,
@@ -392,6 +395,7 @@ impl World {
             machine: Machine::default(),
             time_ms: 0,
             wake_at_ms: None,
+            standing: None,
             machine_durable: Machine::default(),
             store: BTreeMap::new(),
             done,
@@ -431,6 +435,9 @@ impl World {
         }
         let mut effects = Effects::new();
         replica.set_time(node.time_ms, node.wake_at_ms);
+        if let Some(standing) = &node.standing {
+            replica.set_standing(standing.clone());
+        }
         match &mut self.shortage {
             Some(chance) => drain_with_little_memory(replica, chance, &mut effects),
             None => replica.drain(&mut effects),

@@ -84,7 +84,9 @@ def raised(described: dict[str, Any], owner: type) -> CommandError:
     near = {base.__module__ for base in owner.__mro__}
     found = (_find(name, module, near) for name, module in zip(names, modules, strict=False))
     cls: Any = next(filter(None, found), CommandError)
-    built_in = next(base for base in cls.__mro__ if base.__module__ == "builtins")
+    built_in = cls
+    while built_in.__module__ != "builtins" or issubclass(built_in, CommandError):
+        built_in = built_in.__base__
     error: CommandError = built_in.__new__(cls)
     text = described.get("traceback", "")
     CommandError.__init__(error, described["type"], described["message"], text)

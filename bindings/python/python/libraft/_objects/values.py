@@ -10,6 +10,7 @@ import copyreg
 import dataclasses
 import datetime
 import enum
+import functools
 import importlib
 import io
 import pickle
@@ -169,7 +170,7 @@ class _Encoder(pickle.Pickler):
             return datetime.timezone, (value.utcoffset(None),)
         if (cls.__module__, cls.__name__) in _STANDARD:
             return NotImplemented
-        if cls is not type(value):
+        if cls is not type(value) and cls is self.codec.classes.own:
             raise TypeError("only a class with `@libraft.state(one_record=True)` can hold `self`")
         name = self.codec.classes.name_of(cls)
         if isinstance(value, enum.Enum):
@@ -185,6 +186,14 @@ class _Encoder(pickle.Pickler):
 def _keeps_hidden_state(cls: type) -> bool:
     """Whether C has written it."""
     return cls.__flags__ & 0x300 != 0x200 and cls is not object and cls.__module__ != "typing"
+
+
+@functools.cache
+def _with_dict(cls: type) -> type:
+    """A migration must see the fields that a class with slots has lost."""
+    if cls.__dictoffset__:
+        return cls
+    return type(cls.__name__, (cls,), {"__module__": cls.__module__, "__class__": property(lambda _: cls)})
 
 
 class _Decoder(pickle.Unpickler):
@@ -208,7 +217,7 @@ class _Decoder(pickle.Unpickler):
     def new(self, name: str, *value: Any) -> Any:
         cls = self.named(name)
         if not value:
-            return object.__new__(cls)
+            return object.__new__(_with_dict(cls) if self.codec.is_migration else cls)
         if issubclass(cls, tuple):
             return cls(**value[0])
         return cls(value[0]) if issubclass(cls, enum.Flag) else cls[value[0]]

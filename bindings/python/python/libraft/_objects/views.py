@@ -254,6 +254,10 @@ class SetView(View, MutableSet[Any]):
     def __class__(self) -> type:  # type: ignore[override]
         return set
 
+    @classmethod
+    def _from_iterable(cls, values: Iterable[Any]) -> set[Any]:
+        return set(values)
+
     def copy(self) -> set[Any]:
         return set(iter(self))
 

@@ -47,7 +47,7 @@ def advance_clock(group: Group, delay: float | datetime.timedelta) -> Any:
     """
     allow_test_clock()
     seconds = delay.total_seconds() if isinstance(delay, datetime.timedelta) else delay
-    return group.propose(f"advance the clock by {round(seconds * 1000)}", idempotent=True)
+    return group.propose(b"advance the clock by %d" % round(seconds * 1000), idempotent=True)
 
 
 def wake_time_ms(machine: AnyMachine) -> int | None:

@@ -1,0 +1,256 @@
+"""A replicated object whose class changes, or whose state is that of 1.0.0-rc.2."""
+
+import dataclasses
+import json
+import time
+import uuid
+
+import libraft
+import pydantic
+import pytest
+from conftest import fails
+from libraft import Code
+from libraft.testing import Cluster, entries
+from object_rig import Alone, restore, saved
+
+
+class Shop:
+    def __init__(self):
+        self.owed = {}
+        self.id = str(uuid.uuid4())
+
+    @libraft.command
+    def charge(self, who, cents):
+        self.owed[who] = self.owed.get(who, 0) + cents
+
+    @libraft.command
+    def run(self, code):
+        exec(code, names := {"self": self})
+        return names.get("result")
+
+    @libraft.query
+    def show(self):
+        return self.owed
+
+
+class Renamed(Shop):
+    def __init__(self):
+        self.debts = {}
+        self.id = ""
+
+    def charge(self, who, cents):
+        self.debts[who] = self.debts.get(who, 0) + cents
+
+    def show(self):
+        return self.debts
+
+
+class Migrated(Renamed):
+    @libraft.migration(1)
+    def rename(self):
+        self.debts = {who: cents * 10 for who, cents in self.owed.items()}
+        del self.owed
+
+
+def value(shop, code):
+    answer = shop.call("run", code)
+    return answer["value"] if "value" in answer else answer["error"]["message"]
+
+
+def charged(instance=None):
+    shop = Alone(instance or Shop())
+    shop.call("charge", "ada", 5)
+    return shop
+
+
+def test_an_attribute_gets_its_initial_value_once_and_an_unknown_one_is_kept():
+    class Newer(Shop):
+        def __init__(self):
+            super().__init__()
+            self.token = str(uuid.uuid4())
+            self.gone = 1
+
+    older = charged()
+    first_id = value(older, "result = self.id")
+    newer = older.restarted(Newer())
+    assert newer.query("show") == {"value": {"ada": 5}}
+    token = value(newer, "del self.gone; result = self.token")
+    older = newer.restarted(Shop())
+    older.call("charge", "ada", 1)
+    state = value(older.restarted(Newer()), "result = vars(self)")
+    assert state == {"owed": {"ada": 6}, "id": first_id, "token": token}
+
+
+def test_a_rename_is_refused_with_both_names_also_of_a_value_in_the_class():
+    assert "`owed` and gained `debts`" in charged().restarted(Renamed()).call("show")
+    older = charged(type("Shop", (Shop,), {"count": 0, "limit": 5})())
+    value(older, "self.count += 1")
+    assert "value" in older.restarted(type("Shop", (Shop,), {"count": 0, "most": 5})()).call("show")
+    newer = older.restarted(type("Shop", (Shop,), {"total": 0, "limit": 5})())
+    assert "`count` and gained `total`" in newer.call("show")
+
+
+def test_a_migration_runs_once_and_bars_the_classes_that_lack_it():
+    newer = charged().restarted(Migrated())
+    assert "ask_leader" in newer.query("show")
+    assert newer.call("show") == newer.restarted(Migrated()).call("show") == {"value": {"ada": 50}}
+    assert "has had migration 1" in newer.restarted(Shop()).call("show")
+    assert charged(Migrated()).call("show") == {"value": {"ada": 5}}
+    later = type("Later", (Renamed,), {"second": libraft.migration(2)(lambda self: None)})
+    assert "needs migration 1" in charged().restarted(later()).call("show")
+    assert newer.restarted(later()).call("show") == {"value": {"ada": 50}}
+
+
+def test_a_migration_that_raises_changes_nothing():
+    class Broken(Renamed):
+        @libraft.migration(1)
+        def rename(self):
+            self.owed.clear()
+            raise LookupError("a bug")
+
+    broken = charged().restarted(Broken())
+    assert broken.call("show") == "migration 1 has failed: LookupError: a bug"
+    assert broken.restarted(Shop()).call("show") == {"value": {"ada": 5}}
+
+
+def dataclass_of(slots):
+    def make(**defaults):
+        fields = [(name, int, default) for name, default in defaults.items()]
+        return dataclasses.make_dataclass("Job", fields, slots=slots, module=__name__)
+
+    return make
+
+
+def model_of(**defaults):
+    fields = {name: (int, default) for name, default in defaults.items()}
+    return pydantic.create_model("Job", __module__=__name__, **fields)
+
+
+@pytest.mark.parametrize("make", [dataclass_of(False), dataclass_of(True), model_of])
+def test_a_field_may_be_added_or_unknown_but_not_renamed(make):
+    def shop_with(job, **members):
+        return libraft.state(types=[job])(type("Shop", (Shop,), {"Job": job, **members}))()
+
+    shop = Alone(shop_with(make(a=1, b=2)))
+    value(shop, "self.owed['x'] = self.Job(b=7)")
+    shop = shop.restarted(shop_with(make(a=1)))
+    value(shop, "self.owed['x'].a = 5")
+    shop = shop.restarted(shop_with(make(a=1, b=2, c=3)))
+    assert value(shop, "job = self.owed['x']; result = job.a, job.b, job.c") == [5, 7, 3]
+    renamed = shop.restarted(shop_with(make(a=1, b=2, d=0)))
+    assert "`c` and gained `d`" in value(renamed, "self.owed['x']")
+
+    def rename(self):
+        for job in self.owed.values():
+            job.d = job.c
+
+    migrated = shop.restarted(shop_with(make(a=1, b=2, d=0), step=libraft.migration(1)(rename)))
+    assert value(migrated, "result = self.owed['x'].d") == 3
+
+
+class OwnSnapshot(Shop):
+    def save_snapshot(self, writer):
+        writer.write(json.dumps(self.owed).encode())
+
+    async def restore_snapshot(self, reader):
+        self.owed = json.loads(await reader.aread())
+
+
+@pytest.mark.parametrize("cls", [Shop, OwnSnapshot])
+def test_commands_and_snapshots_below_level_3_become_records(cls):
+    older = Alone(cls())
+    older.machine.apply(entries(Alone.encode("charge", "ada", 5)))
+    assert b'"ada"' in saved(older.machine)
+    shop = older.restarted(cls())
+    shop.machine.apply(entries(Alone.encode("run", "self.owed['bob'] = 1; 1 / 0")))
+    before = {"value": {"ada": 5, "bob": 1}}
+    # A leader may give up its first batch.
+    shop.machine.evaluate(libraft.Batch([Alone.encode("charge", "ada", 100)]))
+    assert shop.query("show") == before
+    assert value(shop, "self.owed.clear(); 1 / 0") == "division by zero"
+    older.follow(shop.effects)
+    assert older.query("show") == shop.restarted(cls()).query("show") == before
+
+
+def test_a_converted_state_with_shared_objects_keeps_them():
+    shop = Alone(Shop())
+    shop.machine.apply(entries(Alone.encode("run", "self.owed['a'] = self.owed['b'] = []")))
+    value(shop, "self.owed['a'].append(1)")
+    assert shop.query("show") == {"value": {"a": [1], "b": [1]}}
+
+
+def test_a_conversion_notices_a_rename_and_runs_a_migration():
+    older = libraft.ObjectStateMachine(Shop())
+    older.apply(entries(Alone.encode("charge", "ada", 5)))
+    renamed, migrated = Alone(Renamed()), Alone(Migrated())
+    for shop in (renamed, migrated):
+        restore(shop.machine, saved(older))
+    assert "`owed` and gained `debts`" in renamed.call("show")
+    assert migrated.call("show") == {"value": {"ada": 50}}
+
+
+def problems(cluster, node_id):
+    return [(it.kind.name, it.detail) for it in cluster.node(node_id).node.health().problems]
+
+
+def wait_until(holds):
+    deadline = time.monotonic() + 60
+    while not holds():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+
+
+@pytest.fixture
+def shops(tmp_path):
+    classes = dict.fromkeys((1, 2, 3), Shop)
+
+    def start(node):
+        return node.start_group(1, libraft.ObjectStateMachine(classes[node.node_id]()))
+
+    with Cluster(start, directory=tmp_path) as cluster:
+
+        def install(node_id, cls):
+            classes[node_id] = cls
+            cluster.stop(node_id)
+            cluster.start(node_id)
+            return libraft.proxy(cls, cluster[node_id])
+
+        libraft.proxy(Shop, cluster[1]).charge("ada", 5)
+        yield cluster, install
+
+
+def test_an_older_class_leads_until_none_answers(shops):
+    cluster, install = shops
+    first, second = install(1, Migrated), install(2, Migrated)
+    first.charge("ada", 1)
+    assert first.show() == second.show() == next(first.show.watch()) == {"ada": 6}
+    wait_until(lambda: cluster.leader() == 3)
+    cluster.stop(3)
+    assert first.show() == second.show() == {"ada": 60}
+
+    cluster.start(3)
+    older = libraft.proxy(Shop, cluster[3])
+    older.charge("ada", 1)
+    assert older.show() == {"ada": 61}
+    wait_until(lambda: "migration 1" in dict(problems(cluster, 3)).get("CLASS_DIFFERS", ""))
+
+
+def test_a_member_with_a_renamed_attribute_is_not_ready(shops):
+    cluster, install = shops
+    assert install(1, Renamed).show() == {"ada": 5}
+    wait_until(lambda: "`debts`" in dict(problems(cluster, 1)).get("CLASS_DIFFERS", ""))
+    assert not cluster.node(1).node.health().ready
+
+
+def test_the_refusal_of_an_unknown_command_uses_up_no_key(shops):
+    class Newer(Shop):
+        @libraft.command
+        def forgive(self):
+            return self.owed.pop("ada")
+
+    cluster, install = shops
+    with fails(Code.ENTRY_REFUSED, "no method"):
+        libraft.proxy(Newer, cluster[1]).forgive.options(idempotency_key="k")()
+    for node_id in (1, 2, 3):
+        shop = install(node_id, Newer)
+    assert shop.forgive.options(idempotency_key="k")() == 5
