@@ -1,12 +1,13 @@
 """What the commands of a replicated object do to its state, beside those of a plain one."""
 
+# ruff: noqa: F401 - the commands are text, and use these names
 import collections
 import copy
 import dataclasses
 import datetime
 import enum
-import heapq  # noqa: F401
-import json  # noqa: F401
+import heapq
+import json
 import math
 import os
 import pickle
@@ -110,7 +111,16 @@ KEYS = [
     *("(1, 2)", "Pair(1.0, 2)", "((1,), 2)", "frozenset({1, 2})", "Point(1)", "Point(1.0)"),
     *("(Point(1), 2)", "NOON", "NOON.astimezone(BERLIN)", "NOON.replace(tzinfo=None)"),
 ]
-VALUES = ["1", "'x'", "None", "[]", "[3, 1]", "{'k': []}", "Item(['t'])", "collections.deque([1], 2)"]
+VALUES = [
+    "1",
+    "'x'",
+    "None",
+    "[]",
+    "[3, 1]",
+    "{'k': []}",
+    "Item(['t'])",
+    "collections.deque([1], 2)",
+]
 STATEMENTS = """
 D[K] = V
 D[K] = V
@@ -201,9 +211,10 @@ def run(thing, code):
 
 
 ORDINARY = """[Decimal("1.10"), Fraction(1, 3), NOON.astimezone(BERLIN), NOON.date(), NOON.timetz(),
-    datetime.timedelta(1), uuid.UUID(int=5), Colour.RED, Side.BUY, Pair(1, 2), Point(1), Item(["a"]),
-    collections.deque([1], 3), collections.Counter("aab"), collections.OrderedDict(a=1), 1j, -0.0,
-    collections.defaultdict(list, a=[1]), Model(when=NOON), bytearray(b"a"), range(3), math.nan]"""
+    datetime.timedelta(1), uuid.UUID(int=5), Colour.RED, Side.BUY, Pair(1, 2), Point(1),
+    Item(["a"]), collections.deque([1], 3), collections.Counter("aab"), 1j, -0.0,
+    collections.OrderedDict(a=1), collections.defaultdict(list, a=[1]),
+    Model(when=NOON), bytearray(b"a"), range(3), math.nan]"""
 
 
 @pytest.mark.parametrize("cls", [Thing, Whole])
@@ -265,7 +276,9 @@ def test_an_object_that_is_one_record_shares_freely():
     for instance in (declared, shared):
         thing = Alone(instance)
         run(thing, "self.other = self.log; self.me = self")
-        assert run(thing, "self.log.append(1); result = self.other, self.me is self") == "([1], True)"
+        assert (
+            run(thing, "self.log.append(1); result = self.other, self.me is self") == "([1], True)"
+        )
 
 
 def test_a_query_changes_nothing_and_a_view_ends_with_its_command():

@@ -55,7 +55,7 @@ def command(method: Any = None, /, *, machine_version: int = 0) -> Any:
 
 
 def query[**P, R](method: _Unbound[P, R], /) -> Method[P, R]:
-    """Marks a method whose changes are dropped. One member runs it, after all completed commands."""
+    """Marks a method whose changes are dropped. One member runs it, after completed commands."""
     return cast(Method[P, R], mark(method, "_libraft_mark", (False, 0)))
 
 
@@ -72,8 +72,8 @@ def state[C: type](*, types: Iterable[type] = (), one_record: bool = False) -> C
     """Says how a class is stored.
 
     `types` are the program's classes that the state may hold, besides those in the class's type
-    hints and in its constructor's values. With `one_record`, attributes and items may share objects,
-    but each call decodes the whole state.
+    hints and in its constructor's values. With `one_record`, attributes and items may share
+    objects, but each call decodes the whole state.
     """
 
     def declare(cls: C) -> C:

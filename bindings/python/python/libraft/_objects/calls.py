@@ -186,7 +186,7 @@ def _read(data: Any, hint: Any) -> Any:
     if issubclass(origin, tuple) and isinstance(data, list):
         return _read_tuple(data, origin, arguments)
     if typing.is_typeddict(origin) and isinstance(data, dict):
-        return {key: _read(it, hints.of_fields(origin).get(key, Any)) for key, it in data.items()}
+        return {key: _read(it, hints.of_fields(origin).get(key)) for key, it in data.items()}
     if (origin in hints.DICTS or issubclass(origin, dict)) and isinstance(data, dict):
         of_key, of_item = (*arguments, Any, Any)[:2]
         items = {_read_key(key, of_key): _read(item, of_item) for key, item in data.items()}
@@ -207,7 +207,7 @@ def _read_union(data: Any, options: tuple[Any, ...]) -> Any:
     def distance(option: Any) -> int:
         origin, _ = hints.split(option)
         if isinstance(data, dict) and isinstance(origin, type) and _has_fields(origin):
-            return len(data.keys() ^ hints.of_fields(origin).keys() - {"return"})
+            return len(data.keys() ^ hints.of_fields(origin).keys())
         return 0 if origin is type(data) else 1 << 20
 
     errors = []
@@ -245,7 +245,7 @@ def _read_tuple(data: list[Any], cls: Any, arguments: tuple[Any, ...]) -> Any:
         return cls(*(_read(it, of_fields.get(name)) for it, name in zip(data, names, strict=True)))
     if len(arguments) != len(data) or Ellipsis in arguments:
         arguments = (arguments[0] if Ellipsis in arguments else Any,) * len(data)
-    return tuple(map(_read, data, arguments))
+    return tuple(map(_read, data, arguments, strict=True))
 
 
 def _read_instance(data: Any, cls: Any) -> Any:
@@ -254,7 +254,7 @@ def _read_instance(data: Any, cls: Any) -> Any:
         raise TypeError(f"{cls.__name__} needs an object")
     of_fields = hints.of_fields(cls)
     known = {hints.name_key(name): name for name in of_fields}
-    names = (key if key in of_fields else known.get(hints.name_key(key), key) for key in data)
+    names: Any = (key if key in of_fields else known.get(hints.name_key(key), key) for key in data)
     fields = {
         name: _read(it, of_fields.get(name)) for name, it in zip(names, data.values(), strict=True)
     }

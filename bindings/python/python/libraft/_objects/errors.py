@@ -108,8 +108,8 @@ def _find(name: str, module: str, near: set[str]) -> type | None:
     return _joined(classes[-1]) if classes else None
 
 
-def _subclasses(cls: type) -> Iterator[type]:
-    for subclass in type.__subclasses__(cls):
+def _subclasses(cls: type[Exception]) -> Iterator[type]:
+    for subclass in cls.__subclasses__():
         # The others would end a loop of the caller, or look like a failure of the call itself.
         if subclass not in (CommandError, Error, StopIteration, StopAsyncIteration, ExceptionGroup):
             if not issubclass(subclass, CommandError):

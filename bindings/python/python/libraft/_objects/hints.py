@@ -40,13 +40,18 @@ def of(owner: Any) -> dict[str, Any]:
 
 
 @functools.cache
-def of_fields(cls: type) -> dict[str, Any]:
-    """Those of an instance's attributes: from `__init__`, `self.name: hint`, and the class."""
-    found = of(vars(cls).get("__init__", None)) if "__init__" in vars(cls) else {}
+def _of_fields(cls: Any) -> dict[str, Any]:
+    found = of(cls.__init__) if inspect.isfunction(cls.__init__) else {}
+    found.pop("return", None)
     for base in reversed(cls.__mro__):
         if is_of_program(base):
             found |= _of_assignments(base)
     return found | of(cls)
+
+
+def of_fields(cls: Any) -> dict[str, Any]:
+    """Those of an instance's attributes: from `__init__`, `self.name: hint`, and the class."""
+    return _of_fields(cls)
 
 
 def _of_assignments(cls: type) -> dict[str, Any]:

@@ -12,9 +12,9 @@ _EPOCH = datetime.datetime(1970, 1, 1)
 
 def identity_of(key: Any) -> bytes | None:
     """`None` if only the key's own `__eq__` can tell. Raises TypeError if it has no hash."""
-    kind = type(key)
+    kind: Any = type(key)
     if kind is str:
-        return b"s" + key.encode(errors="surrogatepass")
+        return b"s" + str.encode(key, errors="surrogatepass")
     if kind is int:
         return b"i%x" % key
     hash(key)
@@ -33,7 +33,7 @@ def identity_of(key: Any) -> bytes | None:
         name = key.value if isinstance(key, enum.Flag) else key.name
         return f"e{kind.__name__}.{name}".encode()
     if kind is uuid.UUID:
-        return b"u" + key.bytes
+        return b"u%x" % key.int
     if kind is datetime.date:
         return b"d%x" % key.toordinal()
     return _of_time(key) if kind is datetime.datetime else None
@@ -60,7 +60,7 @@ def _of_number(key: Any) -> bytes | None:
     if not isinstance(key, int | float | Decimal | numbers.Rational):
         return None
     if abs(key) == float("inf"):
-        return b"r+" if key > 0 else b"r-"
+        return b"r+" if float(key) > 0 else b"r-"
     top, bottom = key.as_integer_ratio()  # type: ignore[union-attr]
     return b"i%x" % top if bottom == 1 else b"r%x/%x" % (top, bottom)
 

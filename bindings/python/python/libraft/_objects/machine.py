@@ -224,13 +224,14 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
         start = reader.read(len(OBJECT_SNAPSHOT_MAGIC))
         if start == OBJECT_SNAPSHOT_MAGIC:
             return self._records.restore(reader._native)
-        data, names = start + reader.read(), []
+        data = start + reader.read()
+        names: list[str] = []
         self._saved = None
         if layout.has_callbacks:
             layout.restore(data)
         else:
             values, names = _plain.load(data)
-            # An attribute that is new in this version has its initial value. A deleted one has none.
+            # An attribute that is new in this version has its initial value, unlike a deleted one.
             added = {name: layout.initial(name) for name in layout.attributes if name not in names}
             layout.instance.__dict__ = added | values
         return self._records.set_unconverted(names)

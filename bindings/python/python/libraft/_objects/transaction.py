@@ -1,7 +1,7 @@
 """The object as one command or query sees it, and the records that it leaves.
 
 Each attribute is a record, which is decoded when it is first read. At the end, all that was read or
-assigned is encoded again, and the draft keeps what differs. An object that is *whole* is one record.
+assigned is encoded again, and the draft keeps what differs. A *whole* object is one record.
 """
 
 import asyncio
@@ -299,7 +299,7 @@ class _Default:
 
 
 def _lazy_class(cls: Any, members: dict[str, Any], layout: Layout) -> Any:
-    """A subclass whose instance reads an attribute from the current transaction at its first use."""
+    """A subclass whose instance loads an attribute from the current transaction on demand."""
     own_dict = next(vars(base)["__dict__"] for base in cls.__mro__ if "__dict__" in vars(base))
 
     def load(self: object, name: str) -> Any:

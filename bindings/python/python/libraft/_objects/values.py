@@ -193,7 +193,9 @@ def _with_dict(cls: type) -> type:
     """A migration must see the fields that a class with slots has lost."""
     if cls.__dictoffset__:
         return cls
-    return type(cls.__name__, (cls,), {"__module__": cls.__module__, "__class__": property(lambda _: cls)})
+    return type(
+        cls.__name__, (cls,), {"__module__": cls.__module__, "__class__": property(lambda _: cls)}
+    )
 
 
 class _Decoder(pickle.Unpickler):

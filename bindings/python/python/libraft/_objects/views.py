@@ -129,7 +129,7 @@ class DictView(View, MutableMapping[Any, Any]):
         self.default_factory: Callable[[], Any] | None = None
 
     @property  # type: ignore[misc]
-    def __class__(self) -> type:  # type: ignore[override]
+    def __class__(self) -> type:
         return collections.defaultdict if self.default_factory else dict
 
     def _value(self, identity: bytes, key: Any, default: Any = None) -> Any:
@@ -144,7 +144,7 @@ class DictView(View, MutableMapping[Any, Any]):
     def _items(self, *, reverse: bool = False) -> Iterator[tuple[Any, Any]]:
         return ((key, self._value(it, key)) for it, key in self._walk(reverse=reverse))
 
-    def get(self, key: Any, default: Any = None, /) -> Any:  # type: ignore[override]
+    def get(self, key: Any, default: Any = None, /) -> Any:
         return self._value(self._identity(key), key, default)
 
     def __getitem__(self, key: Any) -> Any:
@@ -168,7 +168,7 @@ class DictView(View, MutableMapping[Any, Any]):
             value = self[key] = default
         return value
 
-    def pop(self, key: Any, default: Any = _MISSING, /) -> Any:  # type: ignore[override]
+    def pop(self, key: Any, default: Any = _MISSING, /) -> Any:
         if (value := self.get(key, _MISSING)) is _MISSING and default is not _MISSING:
             return default
         del self[key]
@@ -251,7 +251,7 @@ class SetView(View, MutableSet[Any]):
     __slots__ = ()
 
     @property  # type: ignore[misc]
-    def __class__(self) -> type:  # type: ignore[override]
+    def __class__(self) -> type:
         return set
 
     @classmethod
