@@ -3,16 +3,17 @@
 import contextlib
 import gc
 import sqlite3
+import uuid
 from typing import Any
 
 import pytest
 import sqlalchemy
-from libraft.sqlite import CommandError
+from libraft.sqlite import CommandError, decode_result, encode_command
 from sqlalchemy import Column, ForeignKey, Table, func, select, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
 from sqlalchemy.pool import NullPool, StaticPool
-from test_sqlite_machine import INSERT, Machine, OpenMachine
+from test_sqlite_machine import INSERT, Machine, OpenMachine, as_commands, as_effects
 from test_sqlite_machine import open_machine as open_machine
 
 
@@ -85,6 +86,7 @@ def test_the_orm_writes_the_same_rows_on_all_members(open_machine: OpenMachine, 
     assert names(one) == names(other) == ["ada", "bob"]
 
 
+@as_commands
 def test_many_to_many_links_have_the_same_rowids_on_all_members(open_machine: OpenMachine) -> None:
     def link(connection: sqlite3.Connection) -> Any:
         with Session(engine(connection)) as session, session.begin():
@@ -145,6 +147,7 @@ def test_an_abandoned_session_has_one_effect_whenever_it_is_collected(
     assert names(machine) == ["ada"]
 
 
+@as_commands
 def test_the_error_of_a_command_has_no_address(machine: Machine) -> None:
     def add(connection: sqlite3.Connection) -> None:
         with Session(engine(connection)) as session, session.begin():
@@ -171,6 +174,7 @@ def test_what_sqlalchemy_may_do_ends_with_its_command(machine: Machine) -> None:
         machine.run(lambda connection: connection.commit())
 
 
+@as_commands
 def test_an_engine_that_keeps_its_connection_stops_the_member(machine: Machine) -> None:
     engines: list[sqlalchemy.Engine] = []
 
@@ -182,6 +186,29 @@ def test_an_engine_that_keeps_its_connection_stops_the_member(machine: Machine) 
     machine.run(body)
     with pytest.raises(sqlite3.ProgrammingError, match="create an engine for each"):
         machine.run(body)
+
+
+@as_effects
+def test_sessions_share_an_entry_and_may_use_chance(open_machine: OpenMachine) -> None:
+    def enroll(connection: sqlite3.Connection) -> Any:
+        with Session(engine(connection)) as session, session.begin():
+            name = uuid.uuid4().hex
+            session.add(User(name=name, tags=[Tag() for _ in range(20)]))
+            session.flush()
+            matching = sqlalchemy.update(User).where(User.name.regexp_match(f"(?P<all>{name})"))
+            session.execute(matching.values(photo=name.encode()))
+        return name
+
+    leader, follower = with_tables(open_machine("leader")), with_tables(open_machine("follower"))
+    leader.body = enroll
+    leader.lead([encode_command(None)], follower)  # so that SQLAlchemy has compiled its statements
+    results = leader.lead([encode_command(None)] * 20, follower)
+    assert leader.applied_index < 20
+    assert names(follower)[1:] == [decode_result(result) for result in results]
+    sql = "SELECT links.rowid, * FROM links JOIN users ON id = user WHERE photo NOT NULL"
+    with leader.read() as one, follower.read() as other:
+        rows = one.execute(sql).fetchall()
+        assert (len(rows), rows) == (21 * 20, other.execute(sql).fetchall())
 
 
 def test_a_session_of_a_read_cannot_write(machine: Machine) -> None:

@@ -70,6 +70,8 @@ def test_a_disk_error_stops_one_member_which_executes_the_command_at_its_next_st
     libraft_cluster: ClusterFactory,
 ) -> None:
     class Failing(Ledger):
+        evaluates_from = None  # as below feature level 3
+
         def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
             result = super().execute(connection, command)
             if self.path in broken:
@@ -100,6 +102,29 @@ class Gated(Ledger):
         return super().apply(entries)
 
 
+def test_a_disk_error_of_the_leader_leaves_the_command_to_the_next(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    class Failing(Ledger):
+        def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+            result = super().execute(connection, command)
+            runs.append(self)
+            if len(runs) == 1:
+                raise OSError(errno.EIO, "the disk is broken")
+            return result
+
+    runs: list[Ledger] = []
+    cluster = libraft_cluster(starter(Failing))
+    other = cluster[cluster.leader() % 3 + 1]
+    assert other.propose(5, idempotency_key="k") == 1
+    assert len(runs) == 2 and len(rows(other)) == 1
+    [failed] = (node for node in cluster.node_ids if cluster[node].machine is runs[0])
+    with pytest.raises(libraft.StateMachineError, match="the disk is broken"):
+        rows(cluster[failed])
+    cluster.restart(failed)
+    assert rows(cluster[failed]) == rows(other)
+
+
 def test_an_unknown_outcome_is_retried_only_with_a_key(libraft_cluster: ClusterFactory) -> None:
     database = libraft_cluster(starter(Gated, proposal_timeout_ms=200), size=1)[1]
     assert isinstance(database.machine, Gated)
@@ -109,9 +134,13 @@ def test_an_unknown_outcome_is_retried_only_with_a_key(libraft_cluster: ClusterF
         try:
             with pytest.raises(libraft.OutcomeUnknownError):
                 database.propose(2, timeout=TIMEOUT_S)
-            before = database.group.status().last_index
+            database.machine.gate.set()
+            rows(database)
+            database.machine.gate.clear()
+            submit, attempts = database._submit, []
+            database._submit = lambda *given: attempts.append(given) or submit(*given)  # type: ignore
             keyed = threads.submit(database.propose, 3, idempotency_key="k", timeout=TIMEOUT_S)
-            wait_for(lambda: database.group.status().last_index >= before + 2)
+            wait_for(lambda: len(attempts) >= 2)
         finally:
             database.machine.gate.set()
         assert keyed.result() == 3
@@ -202,6 +231,8 @@ def test_members_with_equal_rows_pass_the_comparison_and_another_row_fails_it(
     libraft_cluster: ClusterFactory,
 ) -> None:
     class Diverging(Ledger):
+        evaluates_from = None  # as below feature level 3
+
         def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
             is_wrong = command == 13 and "node-3" in str(self.path)
             return super().execute(connection, command + is_wrong)
@@ -250,6 +281,8 @@ def test_a_call_in_execute_is_refused_alike_on_a_member_that_stops(
     errors: list[str] = []
 
     class Calling(Ledger):
+        evaluates_from = None  # as below feature level 3
+
         def execute(self, connection: sqlite3.Connection, stops: Any) -> None:
             if stops:
                 group.stop()

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 from libraft.sqlite import CommandError
-from test_sqlite_machine import INSERT, Body, Machine, OpenMachine
+from test_sqlite_machine import INSERT, Body, Machine, OpenMachine, as_commands
 from test_sqlite_machine import machine as machine
 from test_sqlite_machine import open_machine as open_machine
 
@@ -58,13 +58,24 @@ def test_a_savepoint_within_a_write_fails_the_command_alone(open_machine: OpenMa
         open_machine(kind=Nested).run("INSERT INTO t(a) VALUES (f())")
 
 
+STORED_DATES = [
+    "CREATE INDEX i ON t(datetime(a))",
+    "CREATE INDEX i ON t(id) WHERE julianday(a) > 0",
+    "CREATE TABLE u(a, b AS (date(a)) STORED UNIQUE)",
+    "ALTER TABLE t ADD COLUMN b AS (unixepoch(a))",
+]
+
+
+@as_commands
+@pytest.mark.parametrize("sql", STORED_DATES)
+def test_a_command_that_every_member_runs_stores_no_date(machine: Machine, sql: str) -> None:
+    with pytest.raises(CommandError, match="non-deterministic"):
+        machine.run(sql)
+
+
 @pytest.mark.parametrize(
     ("sql", "said"),
     [
-        ("CREATE INDEX i ON t(datetime(a))", "non-deterministic"),
-        ("CREATE INDEX i ON t(id) WHERE julianday(a) > 0", "non-deterministic"),
-        ("CREATE TABLE u(a, b AS (date(a)) STORED UNIQUE)", "non-deterministic"),
-        ("ALTER TABLE t ADD COLUMN b AS (unixepoch(a))", "non-deterministic"),
         ("SELECT count(*) FROM sqlite_stmt", "could differ|no such table"),
         ("SELECT count(*) FROM dbstat", "could differ|no such table"),
         ("SELECT fts3_tokenizer('simple')", "could differ|no such function"),
@@ -134,6 +145,7 @@ def test_a_restarted_member_gets_the_result_of_one_that_kept_running(
     assert outcome(running, after) == outcome(open_machine("restarted"), after)
 
 
+@as_commands
 def test_ordinary_commands_keep_their_connection(machine: Machine) -> None:
     machine.run(FULL_TEXT)
     body = script(
@@ -146,7 +158,7 @@ def test_ordinary_commands_keep_their_connection(machine: Machine) -> None:
 
 
 def shortage(*_: object) -> Any:
-    raise OSError(errno.EMFILE, "too many open files")
+    raise OSError(errno.ENOSPC, "no space left")
 
 
 class Sum:
@@ -185,7 +197,7 @@ def test_a_shortage_in_a_function_of_the_program_is_no_result(
             connection.execute(sql).fetchall()
 
     machine = open_machine(kind=Configured)
-    with pytest.raises(OSError, match="too many"):
+    with pytest.raises(OSError, match="no space"):
         machine.run(body)
     assert machine.applied_index == 0
 

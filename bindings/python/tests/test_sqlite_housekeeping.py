@@ -18,7 +18,7 @@ from libraft.sqlite import Database, SqliteStateMachine, encode_command, file, g
 from libraft.sqlite.encoding import Position, Proposal, command_bytes
 from libraft.testing import ClusterNode, entries
 from libraft.testing.fixtures import ClusterFactory
-from test_sqlite_machine import INSERT, OLD, Machine, OpenMachine, files_limited_to
+from test_sqlite_machine import INSERT, OLD, Machine, OpenMachine, as_commands, files_limited_to
 from test_sqlite_machine import machine as machine
 from test_sqlite_machine import open_machine as open_machine
 
@@ -156,6 +156,7 @@ def proposed(command: str, **fields: Any) -> bytes:
     return Proposal(command_bytes(command), 0, formation_base=Position(OLD), **fields).encode()
 
 
+@as_commands
 def test_a_batch_needs_one_statement_of_ours_for_a_command_and_two_more_for_a_key(
     open_machine: OpenMachine,
 ) -> None:
@@ -203,6 +204,8 @@ def test_no_result_and_no_row_depends_on_how_commands_are_batched(
 ) -> None:
     choices = random.Random(1)
     log = [encode_command("SELECT 1"), b"no command"]
+    if open_machine().has_effects:
+        log = [proposed("SELECT 1")] * 2  # a refusal would have no entry, and so no index
     for index in range(3, 600):
         key = choices.choice([b"", b"%d" % choices.randrange(20)])
         since, expired = Position(OLD, index - choices.randrange(3)), max(0, index // 10 * 10 - 15)
@@ -212,9 +215,13 @@ def test_no_result_and_no_row_depends_on_how_commands_are_batched(
     def outcome(batch: int) -> Any:
         machine, results = open_machine(str(batch), Scripted), []
         for at in range(0, len(log), batch):
-            results += machine.apply(entries(*log[at : at + batch], first_index=at + 1))
+            if machine.has_effects:
+                results += machine.lead(log[at : at + batch])
+            else:
+                results += machine.apply(entries(*log[at : at + batch], first_index=at + 1))
         with machine.read() as connection:
             tables = ("t", "child", "libraft_keys", "libraft_state", "libraft_applied")
+            tables = tables[:-1] if machine.has_effects else tables  # their entries differ
             return results, [connection.execute(f"SELECT * FROM {t}").fetchall() for t in tables]
 
     assert outcome(1) == outcome(7) == outcome(len(log))

@@ -1,4 +1,4 @@
-"""libraft.sqlite without a cluster: what `apply` does with each kind of command."""
+"""libraft.sqlite without a cluster: each kind of command, as an effect and as an entry of rc.2."""
 
 import concurrent.futures
 import contextlib
@@ -26,6 +26,9 @@ Body = Callable[[sqlite3.Connection], Any]
 OpenMachine = Callable[..., "Machine"]
 OLD, NEW = b"o" * 16, b"n" * 16  # formations
 INSERT = "INSERT INTO t(a) VALUES (1) RETURNING id"
+# Below feature level 3, every member runs the commands.
+as_commands = pytest.mark.parametrize("open_machine", ["commands"], indirect=True)
+as_effects = pytest.mark.parametrize("open_machine", ["effects"], indirect=True)
 
 
 class Machine(SqliteStateMachine):
@@ -37,15 +40,37 @@ class Machine(SqliteStateMachine):
         CREATE TRIGGER tidy AFTER DELETE ON t BEGIN DELETE FROM child WHERE t = old.id; END
     """
     body: Body
+    has_effects = False
 
     def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
         if isinstance(command, str):
             return connection.execute(command).fetchall()
         return self.body(connection)
 
+    def step(self, requests: list[bytes], *followers: Machine, term: int = 1) -> list[Any]:
+        """Leads for one entry."""
+        index, first = self.applied_index + 1, Proposal.decode(requests[0])
+        evaluation = self.evaluate(
+            libraft.Batch(requests, first.time_ms if first else 0, index, term)
+        )
+        assert len(evaluation.effect) < 1 << 20
+        for member in [*followers, self] if evaluation.effect else []:
+            member.apply(entries(evaluation.effect, first_index=index, is_effect=True))
+        return list(evaluation.results)
+
+    def lead(self, requests: list[bytes], *followers: Machine) -> list[Any]:
+        results: list[Any] = []
+        while len(results) < len(requests):
+            results += self.step(requests[len(results) :], *followers)
+        return results
+
     def send(self, data: bytes) -> Any:
-        [result] = self.apply(entries(data, first_index=self.applied_index + 1))
-        return decode_result(result)
+        if not self.has_effects:
+            return decode_result(*self.apply(entries(data, first_index=self.applied_index + 1)))
+        try:
+            return decode_result(*self.lead([data]))
+        except libraft.HostFaultError as fault:
+            raise fault.__cause__ or fault from None
 
     def run(self, command: str | Body, **options: Any) -> Any:
         if not isinstance(command, str):
@@ -60,8 +85,8 @@ class Machine(SqliteStateMachine):
             return connection.execute("SELECT count(*) FROM t").fetchone()[0]
 
 
-@pytest.fixture
-def open_machine(tmp_path: Path) -> Iterator[OpenMachine]:
+@pytest.fixture(params=["commands", "effects"])
+def open_machine(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[OpenMachine]:
     """Opens a database. Closes the state machine that has it open, if there is one."""
     opened: dict[str, Machine] = {}
 
@@ -69,6 +94,7 @@ def open_machine(tmp_path: Path) -> Iterator[OpenMachine]:
         if name in opened:
             opened.pop(name).destroy()
         machine = opened[name] = kind(tmp_path / "new" / f"{name}.db")
+        machine.has_effects = request.param == "effects"
         machine.open()
         return machine
 
@@ -217,7 +243,16 @@ def test_a_disk_error_is_no_result_even_if_the_command_catches_it(
     assert (machine.run(write, idempotency_key="k"), machine.count()) == ("written", 1)
 
 
-@pytest.mark.parametrize("error", [MemoryError(), OSError(errno.EMFILE, "too many open files")])
+@pytest.mark.parametrize(
+    ("open_machine", "error"),
+    [
+        ("commands", MemoryError()),
+        ("commands", OSError(errno.EMFILE, "too many open files")),
+        ("effects", MemoryError()),
+        ("effects", OSError(errno.ENOSPC, "no space left")),
+    ],
+    indirect=["open_machine"],
+)
 def test_a_shortage_on_one_member_is_no_result(machine: Machine, error: Exception) -> None:
     def wrap(connection: sqlite3.Connection) -> None:
         raise ValueError("wrapped") from error
@@ -426,6 +461,7 @@ def test_a_checkpoint_that_fails_stops_the_member(machine: Machine) -> None:
         machine.run(large)
 
 
+@as_commands
 def test_a_member_that_executed_a_skipped_command_does_not_stop_the_others(
     open_machine: OpenMachine,
 ) -> None:

@@ -19,7 +19,8 @@ Experimental: this interface may change in any release. Its files and entries st
 from libraft.objects import CommandError
 from libraft.sqlite.database import AnyDatabase, Database, DatabaseClient
 from libraft.sqlite.encoding import decode_result, encode_command
-from libraft.sqlite.machine import Context, SqliteStateMachine
+from libraft.sqlite.machine import SqliteStateMachine
+from libraft.sqlite.state import Context
 
 __all__ = [
     "AnyDatabase",

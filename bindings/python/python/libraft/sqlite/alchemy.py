@@ -21,7 +21,7 @@ _this_thread = threading.local()
 
 
 class KeptEngineError(sqlite3.ProgrammingError):
-    """Stops the member, because one that has restarted would have a new engine, and no error."""
+    """Stops a member that runs every command, since one that has restarted would get no error."""
 
 
 class Transactions:
@@ -34,6 +34,10 @@ class Transactions:
         """The names of those that SQLAlchemy has created."""
         if _note_collection not in gc.callbacks:
             gc.callbacks.append(_note_collection)
+
+    def forget(self) -> None:
+        """The command has ended, and its savepoints with it."""
+        self._is_open = False
 
     def begin(self) -> None:
         if not self._is_open:

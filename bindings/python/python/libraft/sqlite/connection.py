@@ -1,6 +1,7 @@
 """The connection that a program gets: it stays in its transaction, and remembers disk errors."""
 
 import contextlib
+import functools
 import re
 import sqlite3
 import threading
@@ -12,10 +13,13 @@ from typing import Any, Literal, NoReturn
 
 from libraft.sqlite import alchemy, rules
 from libraft.sqlite.cursor import Cursor
+from libraft.sqlite.journal import Aggregate, Journal, Signature
 
 BUSY_TIMEOUT_MS = 10_000
 
+_CREATORS = ("create_function", "create_aggregate", "create_window_function")
 _DROP = re.compile(r"\bdrop\b", re.IGNORECASE)
+_HEAD_KEYWORDS = ("name", "narg", "n_arg")
 _INTERRUPT_INTERVAL_S = 0.005
 _LIMITS = [value for name, value in vars(sqlite3).items() if name.startswith("SQLITE_LIMIT_")]
 
@@ -28,8 +32,11 @@ def _setting(name: str, callback: str | None = None, position: int = 0) -> Any:
             raise sqlite3.ProgrammingError(f"call {name} in `configure`: it outlasts a transaction")
         values = list(arguments)
         if callback is not None:
-            is_class = callback == "aggregate_class"
-            watch = connection._watch_aggregate if is_class else connection._watch
+            watch: Callable[[Any], Any] = connection.watch
+            if name != "create_collation":
+                given = [*values, *(options[key] for key in _HEAD_KEYWORDS if key in options)]
+                signature = (name, given[0], given[1], bool(options.get("deterministic")))
+                watch = functools.partial(connection._journaled, signature)
             if callback in options:
                 options[callback] = watch(options[callback])
             elif position < len(values):
@@ -56,6 +63,7 @@ class Connection(sqlite3.Connection):
         self._cursors: weakref.WeakSet[Cursor] = weakref.WeakSet()
         self._last_error: BaseException | None = None
         self._refusal: str | None = None
+        self._complaint: str | None = None
         self._uncached_statements = 0
         self._is_altering = self._has_savepoint = False
         # Before a DROP: for each table in lower case, one whose rows its deletion would change.
@@ -83,15 +91,26 @@ class Connection(sqlite3.Connection):
         """Their names, in lower case."""
         self.has_work_at_commit = False
         """Whether a commit may check deferred foreign keys, or flush virtual tables."""
+        self.has_violations = False
+        """See `integrity.check_deferred`."""
         self.is_reusable = True
         """False once the next borrower might notice a difference from a new connection."""
         self.is_disposed = False
         self.alchemy: alchemy.Transactions | None = None
         """Set once SQLAlchemy has connected."""
+        self.journal: Journal | None = None
+        """Set while a command is evaluated or replayed."""
+        self.functions: list[Signature] = []
+        """Those that the program has created."""
+        self.has_borrowed_functions = False
+        """Whether `define` has added to them, so that only a replay may use this connection."""
         super().set_authorizer(self._authorize)
 
     def own(self, sql: str, *parameters: object) -> list[Any]:
         """Runs a statement of the library, and returns its rows as tuples."""
+        return self.own_with(sql, parameters)
+
+    def own_with(self, sql: str, parameters: Any) -> list[Any]:
         text_factory, self.text_factory = self.text_factory, _decode
         try:
             return sqlite3.Cursor(self).execute(rules.OWN_PREFIX + sql, parameters).fetchall()
@@ -181,16 +200,23 @@ class Connection(sqlite3.Connection):
             if threading.get_ident() != self._borrower and not self._is_writer:
                 self.is_reusable = False  # that thread may outlast the block
             self._check_lent()
-            self._refusal, self._is_altering = None, False
+            self._refusal, self._complaint, self._is_altering = None, None, False
             try:
                 return call(*arguments, **options)
             except (sqlite3.Error, MemoryError) as error:
                 if self._refusal and ("authoriz" in str(error) or "prohibited" in str(error)):
                     error.args = (f"not authorized: {self._refusal}",)
+                elif self._complaint and "user-defined" in str(error):
+                    error.args = (self._complaint,)
                 self._last_error = error
                 self.record(error)
                 self.note_rollback()
                 raise
+
+    def refuse(self, message: str) -> Exception:
+        """The exception for a function of the library, whose message `sqlite3` would drop."""
+        self._complaint = message
+        return ValueError(message)
 
     def admit(self, sql: str) -> tuple[str, str]:
         """Checks a statement. Returns the text to run, and a command's text without literals."""
@@ -205,12 +231,11 @@ class Connection(sqlite3.Connection):
             raise sqlite3.ProgrammingError(f"{rules.OWN_PREFIX}is reserved for libraft")
         if not self._is_writer:
             return sql, ""
-        code = rules.without_literals(sql)
-        rules.check_command_text(sql, code)
+        code = rules.check_command_text(sql)
         self._has_savepoint |= "savepoint" in sql.lower()
         if self.virtual_tables and "rollback" in code.lower():
             self.note_rollback()
-        if _DROP.search(code):
+        if "drop" in code.lower() and _DROP.search(code):
             self._cascades = self._find_cascades()
         if not self.is_reusable:
             # A cached statement is of the old schema, and a restarted member does not have it.
@@ -218,11 +243,55 @@ class Connection(sqlite3.Connection):
             sql = f"/* {self._uncached_statements} */ {sql}"
         return sql, code
 
-    def _find_cascades(self) -> dict[str, str]:
-        """`DROP TABLE` runs the actions of foreign keys, which would lose rows in a rebuild."""
+    def changes_since(self, total_changes: int, rowcount: int) -> int:
+        """The rows that a finished statement has changed, also through triggers."""
+        if self.virtual_tables or self.has_created_virtual_table:
+            # These write their own tables when they like, for example in a read.
+            return max(rowcount, 0)
+        return self.total_changes - total_changes
+
+    def replay(self, sql: str, parameters: Any) -> tuple[int, sqlite3.Error | None]:
+        """Runs a statement of a journal. Returns how many rows it has changed, and its error."""
+        text, _ = self.admit(sql)
+        cursor, before, failure = sqlite3.Cursor(self), self.total_changes, None
+        self._is_altering, self.text_factory = False, bytes
+        try:
+            cursor.execute(text, parameters).fetchall()
+        except sqlite3.Error as error:
+            self.record(error)
+            self.note_rollback()
+            failure = error
+        return self.changes_since(before, cursor.rowcount), failure
+
+    def define(self, signature: Signature) -> None:
+        """Creates a function of the leader that this program lacks. The journal has its values."""
+
+        def missing(*_: object) -> NoReturn:
+            raise LookupError(f"this program has no function {name}")
+
+        method, name, count, is_deterministic = signature
+        if (method, name, count, is_deterministic) in self.functions:
+            return
+        self.has_borrowed_functions = True
+        options = {"deterministic": True} if is_deterministic else {}
+        create = getattr(super(), _CREATORS[_CREATORS.index(method)])
+        create(name, count, self._journaled(signature, missing), **options)
+        super().set_authorizer(self._authorize)  # expires the cached statements
+
+    @contextlib.contextmanager
+    def unrestricted(self) -> Iterator[None]:
+        """For the library's statements within one of the program."""
         self._is_restricted = False
         self._set_limits(self._own_limits)
         try:
+            yield
+        finally:
+            self._set_limits(self._program_limits)
+            self._is_restricted = True
+
+    def _find_cascades(self) -> dict[str, str]:
+        """`DROP TABLE` runs the actions of foreign keys, which would lose rows in a rebuild."""
+        with self.unrestricted():
             if self.own("PRAGMA foreign_keys") == [(0,)]:
                 return {}
             tables = self.own(
@@ -236,9 +305,6 @@ class Connection(sqlite3.Connection):
                 )
                 if on_delete not in ("NO ACTION", "RESTRICT")
             }
-        finally:
-            self._set_limits(self._program_limits)
-            self._is_restricted = True
 
     def note_failure(self, error: sqlite3.Error, writes_before: int | None) -> None:
         """A statement has failed, which began when `writes` had that value."""
@@ -264,11 +330,12 @@ class Connection(sqlite3.Connection):
             if self.suspect_error is not None and rules.is_of_stale_cursor(self.suspect_error):
                 # SQLite repeats the error for each later write of the transaction.
                 rules.note_stale_cursor(error, "see the command's first error")
-            self.local_error = self.local_error or rules.local_cause(error)
+            cause = rules.local_cause(error, runs_once=self.journal is not None)
+            self.local_error = self.local_error or cause
             if rules.may_be_misuse(error):
                 self.suspect_error = self.suspect_error or error
 
-    def _watch(self, function: Any) -> Any:
+    def watch(self, function: Any) -> Any:
         """Records the errors of a callback, which `sqlite3` replaces with one of its own."""
 
         def call(*arguments: object) -> Any:
@@ -280,13 +347,27 @@ class Connection(sqlite3.Connection):
 
         return call if callable(function) else function
 
-    def _watch_aggregate(self, aggregate_class: Any) -> Any:
-        def create() -> object:
-            aggregate = aggregate_class()
-            names = [n for n in ("step", "inverse", "value", "finalize") if hasattr(aggregate, n)]
-            return types.SimpleNamespace(**{n: self._watch(getattr(aggregate, n)) for n in names})
+    def _journaled(self, signature: Signature, callback: Any) -> Any:
+        """Makes a function or an aggregate of the program use the journal, when there is one."""
+        method, name, _, is_deterministic = signature
 
-        return self._watch(create) if callable(aggregate_class) else aggregate_class
+        def call(function: Any, *arguments: object) -> Any:
+            if self.journal is None:
+                return function(*arguments)
+            return self.journal.call(function, arguments, name if is_deterministic else "")
+
+        def create() -> object:
+            if self.journal is not None:
+                return Aggregate(callback, self.watch(call))
+            aggregate = callback()
+            names = [n for n in ("step", "inverse", "value", "finalize") if hasattr(aggregate, n)]
+            return types.SimpleNamespace(**{n: self.watch(getattr(aggregate, n)) for n in names})
+
+        if not callable(callback):
+            return callback
+        self.functions.append(signature)
+        is_scalar = method == "create_function"
+        return self.watch(functools.partial(call, callback) if is_scalar else create)
 
     def _authorize(self, action: int, *names: str | None) -> int:
         if not self._is_restricted:
@@ -319,11 +400,13 @@ class Connection(sqlite3.Connection):
             return
         name, count, function = arguments
         self._check_lent()
-        self.is_reusable = False
+        self.is_reusable &= self.journal is not None  # an evaluation first ends its batch
         self.alchemy = self.alchemy or alchemy.Transactions(self)
         # SQLite replaces no function while a statement runs, such as one of an earlier engine.
         if name not in self.alchemy.functions:
-            self.guard(super().create_function, name, count, self._watch(function), **options)
+            signature = ("create_function", name, count, bool(options.get("deterministic")))
+            function = self._journaled(signature, function)
+            self.guard(super().create_function, name, count, function, **options)
             self.alchemy.functions.add(name)
 
     _create_function = _setting("create_function", "func", 2)

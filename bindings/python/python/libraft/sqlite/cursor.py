@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from libraft.sqlite import alchemy, rules
+from libraft.sqlite import alchemy, journal, rules
 
 # `total_changes` does not count these, or not yet.
 _MAY_WRITE = re.compile(r"\b(returning|rollback)\b", re.IGNORECASE)
@@ -62,22 +62,65 @@ class Cursor(sqlite3.Cursor):
     """The rows of a RETURNING clause that the program has not fetched yet."""
     _writes_before: int | None = None
     """The connection's `writes` when the statement began."""
+    _rowcount: int | None = None
+    """That of an `executemany` in a journal."""
+
+    @property
+    def rowcount(self) -> int:
+        return super().rowcount if self._rowcount is None else self._rowcount
 
     @_guarded
     def execute(self, sql: str, parameters: Any = (), /) -> Cursor:
-        code = self._run(super().execute, sql, parameters)
-        if self.description and _RETURNING.search(code):
-            # No savepoint can begin or end while a write is unfinished. SQLite has all of these
-            # rows in memory already.
+        if self._is_journaled(sql):
+            self._run(self._write, sql, parameters)
+        elif _RETURNING.search(self._run(super().execute, sql, parameters)):
+            self._finish()
+        return self
+
+    def _finish(self) -> None:
+        """No savepoint can begin or end while a write is unfinished. SQLite has all of its rows in
+        memory already.
+        """
+        if self.description:
             factory, self.row_factory = self.row_factory, None
             try:
                 self._rows = collections.deque(super().fetchall())
             finally:
                 self.row_factory = factory
-        return self
+
+    def _is_journaled(self, sql: object) -> bool:
+        is_recording = self.connection.journal is not None
+        return is_recording and isinstance(sql, str) and journal.may_write(sql)
+
+    def _write(self, text: str, parameters: Any) -> None:
+        """Runs a statement to its end, and records it."""
+        connection, has_begun = self.connection, False
+        parameters = connection.journal.begin(text, parameters)
+        before = connection.total_changes
+        try:
+            _with_true_error(super().execute, text, parameters)
+            has_begun = True
+            self._finish()
+        except BaseException as error:
+            if has_begun and not hasattr(error, "sqlite_errorcode"):
+                connection.journal.error = error  # Python has failed on a row, and left the rest
+            connection.journal.end(connection.changes_since(before, super().rowcount), error)
+            raise
+        connection.journal.end(connection.changes_since(before, super().rowcount), None)
+
+    def _write_each(self, text: str, parameters: Iterable[Any]) -> None:
+        super().executemany(text, ())  # checks the statement
+        count = super().rowcount
+        for one in parameters:
+            self._write(text, one)
+            count += max(super().rowcount, 0)
+        self._rows, self._rowcount = None, count
 
     @_guarded
     def executemany(self, sql: str, parameters: Any, /) -> Cursor:
+        if self._is_journaled(sql):
+            self._run(self._write_each, sql, self._counted(parameters))
+            return self
         if self.connection.alchemy is not None:
             parameters = alchemy.in_common_order(parameters)
         self._run(super().executemany, sql, self._counted(parameters))
@@ -94,6 +137,7 @@ class Cursor(sqlite3.Cursor):
         """Returns the statement without literals."""
         connection = self.connection
         self._rows, self._writes_before, changes = None, connection.writes, connection.total_changes
+        self._rowcount = None
         text, code = connection.admit(sql)
         try:
             _with_true_error(execute, text, parameters)

@@ -2,19 +2,21 @@
 
 import abc
 import contextlib
+import os
 import sqlite3
 import time
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Generator, Iterator
 from datetime import timedelta
+from pathlib import Path
 from typing import Any
 
 from libraft._libraft import DEFAULT, Completion, Future, submit
 from libraft._values import Duration
 from libraft.calls import AsyncClient, Client, Group, QueryWatch
-from libraft.exceptions import ArgumentTypeError, UnavailableError
+from libraft.exceptions import ArgumentTypeError, RefusedError, UnavailableError
 from libraft.records import Code, QueryAnswer
-from libraft.sqlite import encoding, queries, steps
+from libraft.sqlite import encoding, loading, queries, steps
 from libraft.sqlite.encoding import Basis, Position, Proposal
 from libraft.sqlite.machine import SqliteStateMachine, not_open, refuse_in_execute
 from libraft.sqlite.queries import Parameters, Rows
@@ -33,7 +35,7 @@ class AnyDatabase(abc.ABC):
         since: str | None = None,
         timeout: Duration | None = 30.0,
     ) -> Any:
-        """Has all members execute a command, and returns its result once one has.
+        """Has the leader execute a command, and returns its result once that is committed.
 
         Retries what had no effect, for example while the group forms. With a key it also retries
         after an unknown outcome.
@@ -125,8 +127,8 @@ class AnyDatabase(abc.ABC):
         file shrinks as soon as no read is open. No row and no rowid changes, also after a crash.
 
         Raises:
-            CommandError: The member that answers has failed, for example for lack of space. Such a
-                member logs a warning, and continues with its file as it was.
+            CommandError: The leader has failed, for example for lack of space. Such a member
+                logs a warning, and continues with its file as it was.
             OutcomeUnknownError: The time is up, or the member is lost. The vacuum may continue.
         """
         steps.run(self._vacuum(deadline_after(timeout)))
@@ -135,6 +137,30 @@ class AnyDatabase(abc.ABC):
         """Like `vacuum`, but awaitable."""
         await steps.arun(self._vacuum(deadline_after(timeout)))
 
+    def load(self, path: str | os.PathLike[str], *, timeout: Duration | None = None) -> None:
+        """Makes a copy of a SQLite file the group's database, in place of what `schema` created.
+
+        The file is only read, by this process, which needs room for a temporary copy. It takes
+        effect as a whole or not at all, and only before the group's first command.
+
+        Raises:
+            CommandError: The database has had a command or a load. Nothing has changed.
+            UsageError: The file cannot be read, or the group is below feature level 3.
+            OutcomeUnknownError: The time is up. The file may have been loaded.
+        """
+        deadline = deadline_after(timeout)
+        steps.run(self._position(deadline))
+        with contextlib.closing(loading.commands(Path(path), self._configure)) as commands:
+            try:
+                for command, key in commands:
+                    steps.run(self._send(command, key, None, deadline, is_idempotent=True))
+            except RefusedError as error:
+                message = "a load needs feature level 3: upgrade libraft on all members"
+                raise encoding.invalid(message) from error
+
+    def _configure(self, connection: sqlite3.Connection) -> None:  # noqa: B027
+        """Only a member has the functions and collations of the program."""
+
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float
     ) -> Steps[Any]:
@@ -142,7 +168,11 @@ class AnyDatabase(abc.ABC):
         if since is not None and key is None:
             raise encoding.invalid("`since` needs an `idempotency_key`")
         first = None if since is None else Position.parse(since)
+        return self._send(data, key_bytes, first, deadline, is_idempotent=bool(key))
 
+    def _send(
+        self, data: bytes, key: bytes, first: Position | None, deadline: float, is_idempotent: bool
+    ) -> Steps[Any]:
         def attempt() -> Steps[Completion]:
             nonlocal first
             formation, basis = yield from self._basis(deadline)
@@ -150,7 +180,7 @@ class AnyDatabase(abc.ABC):
             entry = Proposal(
                 command=data,
                 time_ms=time.time_ns() // 1_000_000,
-                key=key_bytes,
+                key=key,
                 since=first,
                 formation_base=basis.formation_base(formation),
                 expire_through=basis.expire_through,
@@ -159,7 +189,7 @@ class AnyDatabase(abc.ABC):
             proposed = self._submit(entry.encode(), formation)
             return (yield from steps.wait(proposed, deadline, has_effect=True))
 
-        done = yield from steps.retry(attempt, deadline, is_idempotent=bool(key))
+        done = yield from steps.retry(attempt, deadline, is_idempotent=is_idempotent)
         return encoding.decode_result(done.value)
 
     def _query(self, sql: str, parameters: Parameters, deadline: float) -> Steps[Rows]:
@@ -292,12 +322,15 @@ class Database(AnyDatabase):
     def _position(self, deadline: float) -> Steps[Position]:
         yield from self._catch_up(deadline)
         self._formation = self._formation or uuid.UUID(self.group.status().formation).bytes
-        return Position(self._formation, self.machine.applied_index)
+        return Position(self._formation, self.machine._basis().applied_index)
 
     def _basis(self, deadline: float) -> Steps[tuple[bytes, Basis]]:
         # A group keeps its formation while it runs, so only the first call must catch up.
         formation = self._formation or (yield from self._position(deadline)).formation
         return formation, self.machine._basis()
+
+    def _configure(self, connection: sqlite3.Connection) -> None:
+        self.machine.configure(connection)
 
     def _catch_up(self, deadline: float) -> Steps[int]:
         return steps.read(self.group.read_index, deadline)

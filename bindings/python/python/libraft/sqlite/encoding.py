@@ -29,6 +29,7 @@ _MESSAGE_CHARACTERS_MAX = 4096
 
 # The first byte of a command or a result.
 _JSON = b"j"
+LOAD = b"l"
 _BYTES = b"b"
 RAISED = b"e"
 KEY_REUSED = b"r"
@@ -77,7 +78,7 @@ class Proposal(NamedTuple):
         return header + self.key + self.command
 
     @classmethod
-    def decode(cls, data: bytes) -> Proposal | None:
+    def decode(cls, data: bytes, *, is_request: bool = False) -> Proposal | None:
         """Returns None for bytes that are no proposal. Never raises: a client may send any."""
         if len(data) < _HEADER.size:
             return None
@@ -86,7 +87,8 @@ class Proposal(NamedTuple):
             return None
         key_end = _HEADER.size + key_bytes
         key, command = data[_HEADER.size : key_end], data[key_end:]
-        if command[:1] not in (_JSON, _BYTES) or not 0 <= time_ms <= _TIME_MS_MAX:
+        is_known = command[:1] in (_JSON, _BYTES) or (is_request and command[:1] == LOAD)
+        if not is_known or not 0 <= time_ms <= _TIME_MS_MAX:
             return None
         since, formation_base = Position(*fields[3:]), Position(*fields[:2])
         return cls(command, time_ms, key, since, formation_base, fields[2], schema_hash)
@@ -100,6 +102,7 @@ class Basis(NamedTuple):
     base_entry: int
     """The applied index before the first command of that formation."""
     applied_index: int
+    """`Applied.position`: every later command has a higher index."""
     expire_through: int
     schema_hash: bytes
 

@@ -19,19 +19,21 @@ from libraft._threads import finalize_dropped
 from libraft.exceptions import ClosedError
 from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
-from libraft.sqlite import queries, stream, vacuum
+from libraft.sqlite import integrity, queries, stream, vacuum
 from libraft.sqlite.connection import BUSY_TIMEOUT_MS, Connection
 from libraft.sqlite.functions import Functions
 from libraft.sqlite.gate import Gate, Read
 
 # Above this size, new reads wait for the open ones, so that the WAL can be truncated.
 WAL_BYTES_MAX = 64 << 20
+PAGE_BYTES = 4096
 
 # Above this size, the WAL is checkpointed. SQLite truncates it to this size when it restarts it.
 _CHECKPOINT_BYTES = 4 << 20
 _CHECKPOINT_WAIT_MS = 100
 _IDLE_READERS_MAX = 8
-_PAGE_BYTES = 4096
+# SQLite gives the WAL and its index the mode of the database.
+_FILE_MODE = 0o600
 _WAL_HEADER_BYTES = 32
 _FRAME_HEADER_BYTES = 24
 # The shortest file that SQLite refuses. It takes a shorter one for empty, and deletes the WAL.
@@ -41,7 +43,7 @@ _SHARED_LOCK_RANGE = (0x40000002, 510)
 # The pragmas of the writer that durability and snapshots rely on, with their allowed values. The
 # first value is set.
 _PRAGMAS: dict[str, tuple[int | str, ...]] = {
-    "page_size": (_PAGE_BYTES,),
+    "page_size": (PAGE_BYTES,),
     "locking_mode": ("normal",),
     "journal_mode": ("wal",),
     "journal_size_limit": (_CHECKPOINT_BYTES,),
@@ -128,6 +130,13 @@ class DatabaseFile:
         _sync(self._wal, os.O_RDWR)
         _sync_folder(self._path.parent)
 
+    def renew_writer_for(self, *, effects: bool) -> None:
+        """Effects and the commands that every member runs have different functions."""
+        if self._functions.are_for_effects != effects:
+            self._functions.are_for_effects, self.writer.is_reusable = effects, False
+            self.sync()  # or a later program would run the last commands again after a power cut
+        self.renew_writer()
+
     def renew_writer(self) -> None:
         """Replaces a writer that may remember what a restarted member would not.
 
@@ -165,26 +174,32 @@ class DatabaseFile:
             self._may_shrink = False
         self._gate.open()
 
-    def vacuum(self) -> sqlite3.Error | None:
+    def vacuum(self) -> Exception | None:
         """Replaces the database with a compact copy in one transaction.
 
         Returns an error that has left the database intact. That must not stop the member, since
         all members may lack the space for the copy.
         """
-        self.writer.is_reusable = False
+        self.writer.is_reusable = is_written = False
         try:
-            try:
-                vacuum.write_copy(self.writer, self._received)
-            except sqlite3.Error as error:
-                return error
-            self._copy_from(self._received)
-        except sqlite3.Error as error:
-            if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
+            with self.replacement() as copy:
+                vacuum.write_copy(self.writer, copy)
+                is_written = True
+        except (sqlite3.Error, OSError) as error:
+            if is_written and getattr(error, "sqlite_errorcode", 0) != sqlite3.SQLITE_FULL:
                 raise
             return error
+        return None
+
+    @contextlib.contextmanager
+    def replacement(self) -> Iterator[Path]:
+        """Yields an empty file. Its database then replaces this one, in one transaction."""
+        try:
+            self._received.touch(_FILE_MODE)
+            yield self._received
+            self._copy_from(self._received)
         finally:
             self._remove_received()
-        return None
 
     def admit(self, deadline: float) -> Read | None:
         """Like `Gate.enter`. Pass the result to `reading`."""
@@ -262,8 +277,8 @@ class DatabaseFile:
             self.return_reader(reader, read)
             raise
         # Older readers can keep SQLite from moving the whole WAL into the file.
-        wal_bytes = _WAL_HEADER_BYTES + frames * (_FRAME_HEADER_BYTES + _PAGE_BYTES)
-        return View(reader, pages * _PAGE_BYTES, wal_bytes if moved < frames else 0, read)
+        wal_bytes = _WAL_HEADER_BYTES + frames * (_FRAME_HEADER_BYTES + PAGE_BYTES)
+        return View(reader, pages * PAGE_BYTES, wal_bytes if moved < frames else 0, read)
 
     def save(self, view: View, writer: SnapshotWriter) -> None:
         """Streams the files as they are, so that a snapshot needs no space on this disk."""
@@ -435,6 +450,8 @@ class DatabaseFile:
         writer.virtual_tables = {name.lower() for (name,) in rows}
         may_defer = writer.own("SELECT 1 FROM sqlite_master WHERE instr(lower(sql), 'deferred')")
         writer.has_work_at_commit = bool(rows or may_defer)
+        if self._functions.are_for_effects:
+            integrity.prepare_deferred_check(writer)
 
     def _disconnect_all(self, readers: list[Connection]) -> None:
         """The writer is last, because it then checkpoints the WAL and deletes it."""
@@ -460,7 +477,8 @@ class _Descriptor:
     _by_inode: ClassVar[dict[tuple[int, int], _Descriptor]] = {}
 
     def __init__(self, path: Path) -> None:
-        self.number = os.open(path, os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0), 0o666)
+        flags = os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0)
+        self.number = os.open(path, flags, _FILE_MODE)
         self._position_lock = threading.Lock()
         self._inode = _inode(os.fstat(self.number))
         self._references = 0

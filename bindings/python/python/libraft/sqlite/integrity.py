@@ -67,6 +67,34 @@ def check_foreign_keys(writer: Connection) -> None:
         raise sqlite3.IntegrityError(f"a row of {child} refers to no row of {parent}")
 
 
+def prepare_deferred_check(writer: Connection) -> None:
+    """Only a commit reports violations of deferred foreign keys, and an evaluation has none.
+
+    But for a new parent row, SQLite reads the children exactly if it has counted a violation. The
+    key of this child is a function, which so tells us.
+    """
+
+    def note_violation(_: None) -> None:
+        writer.has_violations = True
+
+    create = sqlite3.Connection.create_function
+    create(writer, "libraft_violated", 1, note_violation, deterministic=True)
+    writer.own("CREATE TEMP TABLE libraft_parent(id INTEGER PRIMARY KEY)")
+    writer.own(
+        "CREATE TEMP TABLE libraft_child(a, parent AS (libraft_violated(a)) "
+        "REFERENCES libraft_parent DEFERRABLE INITIALLY DEFERRED)"
+    )
+    writer.own("INSERT INTO temp.libraft_child DEFAULT VALUES")
+
+
+def check_deferred(writer: Connection) -> None:
+    """Raises what a commit would."""
+    writer.has_violations = False
+    writer.own("INSERT INTO temp.libraft_parent DEFAULT VALUES")
+    if writer.has_violations:
+        raise sqlite3.IntegrityError("FOREIGN KEY constraint failed")
+
+
 def check_sequences(writer: Connection) -> None:
     """Refuses the largest rowids with AUTOINCREMENT. When they run out, SQLite reports a full disk,
     which would stop all members.

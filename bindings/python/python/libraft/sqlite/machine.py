@@ -5,61 +5,39 @@ import asyncio
 import contextlib
 import functools
 import inspect
-import itertools
-import logging
 import math
 import os
-import random
 import sqlite3
 import threading
 import time
 from collections.abc import AsyncIterator, Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
-from libraft._libraft import Entry
+from libraft._libraft import EVALUATES_FROM_LEVEL, Entry
 from libraft.exceptions import UnavailableError
-from libraft.machine import OnDiskStateMachine, Refusal
+from libraft.machine import Batch, Evaluation, HostFaultError, OnDiskStateMachine, Refusal
 from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
-from libraft.sqlite import alchemy, comparison, encoding, gate, integrity, queries
+from libraft.sqlite import commands, comparison, encoding, gate, queries, replay
 from libraft.sqlite.connection import Connection
-from libraft.sqlite.encoding import Basis, Position, Proposal
+from libraft.sqlite.encoding import Basis, Position
+from libraft.sqlite.evaluation import Evaluator
 from libraft.sqlite.file import DatabaseFile, View
 from libraft.sqlite.functions import Functions
+from libraft.sqlite.state import Context, State
 from libraft.sqlite.tables import Applied, Tables, check_state, schema_hash_of
 from libraft.sqlite.window import Window
 
-# How many commands may share a transaction. Each statement may wait for the interpreter's lock.
-_SHARED_MAX = 32
 _QUERY_WAIT_MAX_S = 0.5
 
-_log = logging.getLogger("libraft.sqlite")
 _this_thread = threading.local()
 
 
 def refuse_in_execute() -> None:
-    """Call it before any check that differs between members: the error is a command's result."""
+    """Call it before any check that differs between members, which may all run the command."""
     if getattr(_this_thread, "is_executing", False):
         raise encoding.invalid("`execute` cannot read or call a database: use its connection")
-
-
-@dataclass(frozen=True)
-class Context:
-    """What a command may depend on, apart from the database. It is the same on every member."""
-
-    index: int
-    """The index of the command's entry."""
-    time_ms: int
-    """When the command was proposed, in milliseconds since the Unix epoch, by the proposer's clock.
-
-    It is `now` in SQL. It may be earlier than the time of the previous command.
-    """
-    machine_version: int
-    """The active version of the state machine: see `machine_version` of a group."""
-    random: random.Random
-    """The source of `random()` in SQL. Its numbers are predictable: make no secrets of them."""
 
 
 class SqliteStateMachine(OnDiskStateMachine[View]):
@@ -79,6 +57,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     """The index, time and random numbers of the command. Valid during `execute`."""
 
     concurrent_queries = True
+    evaluates_from = EVALUATES_FROM_LEVEL
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         # With a callback on an event loop, a blocking `propose` there would be refused too late.
@@ -88,15 +67,18 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                 raise encoding.invalid(f"{type(self).__name__}.{name} must not be an `async def`")
         self.path = Path(path).absolute()
         """The database file."""
-        self.__applied = Applied()
         self.__window = Window()
-        self.__file: DatabaseFile | None = None
+        self.__state: State | None = None
         self.__opened_index: int | None = None
 
     @property
     def applied_index(self) -> int:
         """The index of the last entry in the database."""
         return self.__applied.entry
+
+    @property
+    def __applied(self) -> Applied:
+        return Applied() if self.__state is None else self.__state.applied
 
     @property
     def _opened_index(self) -> int | None:
@@ -114,8 +96,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def _basis(self) -> Basis:
         now = self.__applied
-        expire_through = self.__window.expired_through(now.entry)
-        return Basis(now.formation, now.base_entry, now.entry, expire_through, self.schema_hash)
+        expire_through = self.__window.expired_through(now.position)
+        return Basis(now.formation, now.base_entry, now.position, expire_through, self.schema_hash)
 
     def _set_window(self, length_ms: int) -> None:
         self.__window.length_s = length_ms / 1000
@@ -124,21 +106,21 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
         """Executes a command in a transaction, and returns its result.
 
-        It runs on every member, on a thread of the library. The command and the result are bytes,
-        or values that JSON can hold. Its changes are committed if this returns. If this
-        raises, they are rolled back, and `Database.propose` raises a CommandError. An error of the
-        disk or of memory stops the group on this member instead, even if you catch it. It may be
-        called again for a command whose changes libraft has rolled back.
+        It runs on the leader, on a thread of the library, and all members replay its statements.
+        The command and the result are bytes, or values that JSON can hold. Its changes are
+        committed if this returns. If this raises, they are rolled back, and `Database.propose`
+        raises a CommandError. An error of the disk or of memory stops the group on this member
+        instead, even if you catch it.
 
-        It must be deterministic: use only the database, the command and `self.context`, and keep no
-        state outside of the database. In SQL, `now` and `random()` are the same on all members.
+        It may use clocks and chance. Keep no state outside of the database: it may be called again
+        for a command, as after a failover, and at most one call takes effect.
         """
 
     def is_migration(self, command: Any) -> bool:
         """Whether a command runs with foreign keys off, as the rebuild of a table requires.
 
         No `ON DELETE` or `ON UPDATE` action then runs. All foreign keys are checked before the
-        commit instead. Like `execute`, it must be deterministic, and may raise.
+        commit instead. Like `execute`, it may raise.
         """
         return False
 
@@ -176,7 +158,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     @contextlib.contextmanager
     def _read(self, deadline: float, *, is_query: bool = False) -> Iterator[Connection]:
         refuse_in_execute()
-        file, deadline = self.__opened(), min(deadline, time.monotonic() + gate.WAIT_MAX_S)
+        file, deadline = self.__opened().file, min(deadline, time.monotonic() + gate.WAIT_MAX_S)
         while (read := file.admit(deadline)) is None:
             time.sleep(gate.POLL_S)
         with file.reading(read, is_query=is_query) as connection:
@@ -184,7 +166,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     @contextlib.asynccontextmanager
     async def _aread(self, deadline: float) -> AsyncIterator[sqlite3.Connection]:
-        file, deadline = self.__opened(), min(deadline, time.monotonic() + gate.WAIT_MAX_S)
+        file, deadline = self.__opened().file, min(deadline, time.monotonic() + gate.WAIT_MAX_S)
         while (read := file.admit(deadline)) is None:
             await asyncio.sleep(gate.POLL_S)
         with file.reading(read) as connection:
@@ -193,178 +175,56 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     def open(self) -> int:
         """Opens or creates the database, and returns its applied index."""
         with contextlib.ExitStack() as on_failure:
-            self.__functions = Functions()
-            on_failure.callback(self.__functions.close)
-            file = DatabaseFile(self.path, self.configure, self.__functions)
+            functions = Functions()
+            on_failure.callback(functions.close)
+            file = DatabaseFile(self.path, self.configure, functions)
             on_failure.callback(file.close)
-            self.__tables = Tables(file, self.path)
-            with _transaction(file.writer, self.__tables):
-                self.__tables.create(self.schema)
+            tables = Tables(file, self.path)
+            with tables.transaction():
+                tables.create(self.schema)
             # After a crash of the process alone, the database has more than what is durable.
             file.sync()
-            self.__applied = self.__tables.applied()
+            state = State(self, file, tables, functions, tables.applied())
             on_failure.pop_all()
-        self.__file, self.__opened_index = file, self.applied_index
+        self.__evaluator = Evaluator(state)
+        self.__state, self.__opened_index = state, state.applied.entry
         return self.applied_index
 
+    def evaluate(self, batch: Batch) -> Evaluation:
+        """Executes commands on the leader, and rolls them back. `apply` gets their statements."""
+        try:
+            with self.__opened().file.writing(), _executing():
+                return self.__evaluator.evaluate(batch)
+        except (sqlite3.Error, OSError, RuntimeError) as error:
+            # The errors of a command are results, so this one is of this member's file.
+            raise HostFaultError(str(error)) from error
+
     def apply(self, entries: list[Entry]) -> list[bytes | Refusal]:
-        """Executes the commands, and refuses other entries. `decode_result` reads the results."""
-        file = self.__opened()
+        """Replays effects, executes commands, and refuses other entries.
+
+        `decode_result` reads the result of a command.
+        """
+        state = self.__opened()
         results: list[bytes | Refusal] = []
         while (done := len(results)) < len(entries):
-            following = entries[done : done + _SHARED_MAX]
-            commands = list(itertools.takewhile(lambda it: it.data != encoding.VACUUM, following))
-            with file.writing():
-                try:
-                    _this_thread.is_executing = True
-                    if commands:
-                        results += self.__apply_together(commands)
-                    else:
-                        results.append(self.__vacuum(entries[done]))
-                finally:
-                    _this_thread.is_executing = False
-                file.checkpoint()
+            with state.file.writing(), _executing():
+                if entries[done].is_effect:
+                    replay.apply(state, entries[done])
+                    results.append(b"")
+                else:
+                    results += commands.apply(state, entries[done : done + commands.SHARED_MAX])
+                state.file.checkpoint()
         return results
-
-    def __vacuum(self, entry: Entry) -> bytes:
-        """Records the index first, so that a vacuum that ends the process is not repeated."""
-        file = self.__opened()
-        file.renew_writer()
-        with _transaction(file.writer, self.__tables):
-            applied = self.__pass_over(entry, self.__applied)
-        self.__applied = applied
-        if (error := file.vacuum()) is not None:
-            _log.warning("%s keeps its size, because its vacuum has failed: %s", self.path, error)
-            return encoding.encode_exception(error)
-        return encoding.encode_value(None)
-
-    def __apply_together(self, entries: list[Entry]) -> list[bytes | Refusal]:
-        """Applies one or more entries from the front of the list, in one transaction.
-
-        The members' batches differ, so no outcome may depend on where a transaction ends.
-        """
-        file, applied = self.__opened(), self.__applied
-        file.renew_writer()
-        results: list[bytes | Refusal] = []
-        try:
-            with _transaction(file.writer, self.__tables):
-                for entry in entries:
-                    applied, result = self.__apply_entry(entry, applied, is_first=not results)
-                    results.append(result)
-                    has_raised = isinstance(result, bytes) and result.startswith(encoding.RAISED)
-                    if not file.writer.in_transaction or has_raised:
-                        break
-        except _NotFirstError:
-            pass
-        else:
-            self.__applied = applied
-            return results
-        # Outside of the handler, whose exception would be the context of those of `execute`.
-        return self.__apply_together(entries[: len(results)])
-
-    def __apply_entry(
-        self, entry: Entry, before: Applied, *, is_first: bool
-    ) -> tuple[Applied, bytes | Refusal]:
-        """Returns the new row of `libraft_applied`, and the result."""
-        tables = self.__tables
-        proposal = Proposal.decode(entry.data)
-        if proposal is None:
-            return self.__pass_over(entry, before), Refusal(encoding.NO_COMMAND)
-        if proposal.schema_hash not in (encoding.NO_SCHEMA, self.schema_hash):
-            # The group's first command decides which schema is the right one.
-            if before.last_command == 0:
-                raise RuntimeError(
-                    "the group's first command came from a member with another `schema` than that "
-                    f"of {self.path}, which has no command yet. Adopt that member's text, and "
-                    "delete this file and its -wal file. To keep this text instead, stop that "
-                    "member and use `raftctl skip`, which loses its commands for good"
-                )
-            return self.__pass_over(entry, before), encoding.OTHER_SCHEMA
-        applied = self.__begin(entry, proposal, before)
-        result = tables.earlier_result(proposal, applied)
-        if result is None:
-            result = self.__execute(entry, proposal, is_first=is_first)
-            if result.startswith(encoding.RAISED):
-                tables.begin()
-                self.__begin(entry, proposal, before)
-                tables.record_result(proposal, entry.index, result)
-        return applied, result
-
-    def __pass_over(self, entry: Entry, before: Applied) -> Applied:
-        """Records only the index."""
-        applied = before._replace(entry=entry.index)
-        self.__tables.set_applied(applied)
-        return applied
-
-    def __begin(self, entry: Entry, proposal: Proposal, before: Applied) -> Applied:
-        """Writes what an entry changes whether or not its command succeeds."""
-        self.__tables.expire_keys(proposal.expire_through, before)
-        return self.__tables.advance(before, proposal.formation_base, entry.index)
-
-    def __execute(self, entry: Entry, proposal: Proposal, *, is_first: bool) -> bytes:
-        """Commits unless that can wait. Rolls back if the result is an exception."""
-        writer, functions = self.__opened().writer, self.__functions
-        functions.begin(entry.index, proposal.time_ms)
-        self.context = Context(
-            entry.index, proposal.time_ms, entry.machine_version, functions.random
-        )
-        try:
-            with writer.lent():
-                command = encoding.decode_value(proposal.command)
-                is_migration = self.is_migration(command)
-                if not is_migration:
-                    result = encoding.encode_value(self.execute(writer, command))
-            if is_migration:
-                if not is_first:
-                    raise _NotFirstError
-                result = self.__migrate(entry, proposal, command)
-            if writer.suspect_error is not None:
-                raise writer.suspect_error  # only a rollback lets us find its cause
-            if writer.local_error is None:
-                if not writer.is_reusable:
-                    self.__tables.check_schema()
-                integrity.check_sequences(writer)
-                self.__tables.record_result(proposal, entry.index, result)
-                if not writer.can_defer_commit:
-                    writer.own("COMMIT")
-                return result
-        except Exception as error:
-            writer.record(error)
-            if writer.local_error is None:
-                if not is_first:
-                    raise _NotFirstError from None
-                _log.debug("the command of entry %d failed", entry.index, exc_info=True)
-                _roll_back(writer)
-                writer.note_rollback()
-                if writer.suspect_error is None or integrity.is_misuse(writer):
-                    result = encoding.encode_exception(error)
-                    return alchemy.without_addresses(result) if writer.alchemy else result
-                writer.local_error = writer.suspect_error
-        # The other members have probably executed the command. This one does so after a restart.
-        raise writer.local_error
-
-    def __migrate(self, entry: Entry, proposal: Proposal, command: Any) -> bytes:
-        """Begins the transaction anew, because SQLite ignores the pragma within one."""
-        writer = self.__opened().writer
-        writer.own("ROLLBACK")
-        writer.is_reusable = False  # the next connection enforces foreign keys again
-        writer.own("PRAGMA foreign_keys = OFF")
-        self.__tables.begin()
-        self.__begin(entry, proposal, self.__applied)
-        with writer.lent():
-            result = encoding.encode_value(self.execute(writer, command))
-        integrity.check_foreign_keys(writer)
-        return result
 
     def sync(self) -> None:
         """Makes all applied commands durable."""
-        file = self.__opened()
+        file = self.__opened().file
         with file.writing():
             file.sync()
 
     def prepare_snapshot(self) -> View:
         """Opens a read transaction, which pins the present state."""
-        file = self.__opened()
+        file = self.__opened().file
         with file.writing():
             return file.open_view()
 
@@ -373,35 +233,33 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         if writer.is_comparison:
             comparison.write_rows(prepared.connection, writer)
         else:
-            self.__opened().save(prepared, writer)
+            self.__opened().file.save(prepared, writer)
 
     def release_snapshot(self, prepared: View) -> None:
         """Ends the read transaction."""
-        self.__opened().return_reader(prepared.connection, prepared.read)
+        self.__opened().file.return_reader(prepared.connection, prepared.read)
 
     def restore_snapshot(self, reader: SnapshotReader) -> None:
         """Replaces the database atomically. Open reads keep the state that they see."""
-        file = self.__opened()
-        with file.writing():
-            with file.receive(reader) as received:
+        state = self.__opened()
+        with state.file.writing():
+            state.file.renew_writer_for(effects=True)  # only those functions suit every schema
+            with state.file.receive(reader) as received:
                 row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
                 check_state("the database of the snapshot", row, self.schema)
-            self.__applied, self.__opened_index = self.__tables.applied(), 0
+            state.applied, state.vacuum_result = state.tables.applied(), None
+            self.__opened_index = 0
 
     def destroy(self) -> None:
         """Closes the database."""
-        if self.__file is not None:
-            self.__file.close()
-            self.__functions.close()
+        if self.__state is not None:
+            self.__state.file.close()
+            self.__state.functions.close()
 
-    def __opened(self) -> DatabaseFile:
-        if self.__file is None:
+    def __opened(self) -> State:
+        if self.__state is None:
             raise not_open(self.path)
-        return self.__file
-
-
-class _NotFirstError(Exception):
-    """A command needs a rollback, which would undo the earlier commands of its transaction."""
+        return self.__state
 
 
 def not_open(path: Path) -> UnavailableError:
@@ -410,18 +268,9 @@ def not_open(path: Path) -> UnavailableError:
 
 
 @contextlib.contextmanager
-def _transaction(writer: Connection, tables: Tables) -> Iterator[None]:
-    """Commits the transaction that is open at the end of the block, if there is one."""
-    tables.begin()
+def _executing() -> Iterator[None]:
+    _this_thread.is_executing = True
     try:
         yield
-        if writer.in_transaction:
-            writer.own("COMMIT")
-    except BaseException:
-        _roll_back(writer)
-        raise
-
-
-def _roll_back(writer: Connection) -> None:
-    if writer.in_transaction:
-        writer.own("ROLLBACK")
+    finally:
+        _this_thread.is_executing = False

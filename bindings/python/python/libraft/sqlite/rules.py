@@ -1,7 +1,10 @@
 """What a statement may do, and which errors every member gets for it."""
 
+import errno
+import functools
 import re
 import sqlite3
+from collections.abc import Callable
 
 from libraft.sqlite.alchemy import KeptEngineError
 
@@ -11,6 +14,8 @@ OWN_PREFIX = "/* libraft_internal */ "
 RESERVED = re.compile("libraft_(applied|formations|keys|state)", re.IGNORECASE)
 
 _OF_STALE_CURSOR = "libraft_of_stale_cursor"
+_HOST_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS)
+_CACHED_CHARACTERS_MAX = 4096
 
 # Every member gets these errors for the same statement. Any other may affect a single member.
 _DETERMINISTIC = {
@@ -62,14 +67,21 @@ _LOCAL_STATEMENT = re.compile(
 )
 
 
-def local_cause(error: BaseException | None) -> BaseException | None:
-    """Finds an error that may have happened on this member only, so that it must not be a result.
+def cached_if_short[T](function: Callable[[str], T]) -> Callable[[str], T]:
+    """For a function of a statement's text, which may also be that of a large import."""
+    cached = functools.lru_cache(256)(function)
+    return lambda sql: cached(sql) if len(sql) <= _CACHED_CHARACTERS_MAX else function(sql)
 
-    Also looks at the exceptions that the program has wrapped in this one.
+
+def local_cause(error: BaseException | None, *, runs_once: bool) -> BaseException | None:
+    """Finds an error that must stop this member, instead of being a result.
+
+    If all members run the command, that is any which may have happened on this one only. If it
+    `runs_once`, it is a fault of the host. Also looks at the exceptions that this one wraps.
     """
     seen = set()
     while error is not None and id(error) not in seen:
-        if _is_local(error):
+        if _is_host_fault(error) if runs_once else _is_local(error):
             return error
         seen.add(id(error))
         error = error.__cause__ or error.__context__
@@ -93,6 +105,12 @@ def may_be_misuse(error: BaseException) -> bool:
     """Either damage or misuse: `integrity.is_misuse` decides."""
     code = getattr(error, "sqlite_errorcode", None)
     return code == sqlite3.SQLITE_CORRUPT_VTAB or is_of_stale_cursor(error)
+
+
+def _is_host_fault(error: BaseException) -> bool:
+    if isinstance(error, OSError):
+        return error.errno in _HOST_ERRNOS
+    return isinstance(error, MemoryError) or hasattr(error, "sqlite_errorcode") and _is_local(error)
 
 
 def _is_local(error: BaseException) -> bool:
@@ -120,14 +138,17 @@ def without_quotes(sql: str) -> str:
     return _QUOTED_OR_COMMENT.sub(" ", sql)
 
 
-def check_command_text(sql: str, code: str) -> None:
-    """Refuses what the authorizer does not see. `code` is `sql` without literals."""
+@cached_if_short
+def check_command_text(sql: str) -> str:
+    """Refuses what the authorizer does not see. Returns the statement without literals."""
+    code = without_literals(sql)
     if name := RESERVED.search(code):
         raise sqlite3.ProgrammingError(f"the name {name[0]} is reserved for libraft")
     # The name of a pragma may be a literal.
     text = _QUOTED_OR_COMMENT.sub(lambda match: " " if match[0][0] in "-/" else match[0], sql)
     if word := _LOCAL_STATEMENT.match(text):
         raise sqlite3.ProgrammingError(_differs(word[1] or word[2]))
+    return code
 
 
 def refusal(action: int, first: str, second: str, database: str, *, is_writer: bool) -> str | None:

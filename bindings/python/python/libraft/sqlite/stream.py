@@ -47,7 +47,7 @@ def read(reader: SnapshotReader, folder: Path) -> Path:
     if magic == _MAGIC:
         reader.read_folder(folder)
     elif magic == _FIRST_MAGIC:
-        folder.mkdir()
+        folder.mkdir(0o700)
         file_bytes, wal_bytes = _LENGTHS.unpack(reader.read(_LENGTHS.size))
         _receive(reader, file_bytes, folder / _FILE)
         _receive(reader, wal_bytes, folder / _WAL)

@@ -1,13 +1,16 @@
 """The library's tables in the database: the applied index, formations and idempotency keys."""
 
+import contextlib
 import hashlib
 import re
 import sqlite3
 import uuid
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 from libraft.sqlite.connection import Connection
+from libraft.sqlite.effects import Outcome
 from libraft.sqlite.encoding import (
     KEY_EXPIRED,
     KEY_REUSED,
@@ -17,7 +20,7 @@ from libraft.sqlite.encoding import (
     Proposal,
 )
 from libraft.sqlite.file import DatabaseFile
-from libraft.sqlite.integrity import check_loadable
+from libraft.sqlite.integrity import check_loadable, check_sequences
 from libraft.sqlite.rules import RESERVED
 
 # Bounds the work of one entry. Each entry adds at most one key, so expiry keeps up.
@@ -51,6 +54,11 @@ class Applied(NamedTuple):
     base_command: int = 0
     """The value of `last_command` at that time."""
 
+    @property
+    def position(self) -> int:
+        """Commands that share an entry have indexes of their own, which run ahead of the log's."""
+        return max(self.entry, self.last_command)
+
 
 class Tables:
     """Each method works within the writer's open transaction."""
@@ -70,6 +78,22 @@ class Tables:
         self._keyless_through = 0
         self._writer.own("BEGIN IMMEDIATE")
 
+    @contextlib.contextmanager
+    def transaction(self) -> Iterator[None]:
+        """Commits the transaction that is open at the end of the block, if there is one."""
+        self.begin()
+        try:
+            yield
+            if self._writer.in_transaction:
+                self._writer.own("COMMIT")
+        except BaseException:
+            self.roll_back()
+            raise
+
+    def roll_back(self) -> None:
+        if self._writer.in_transaction:
+            self._writer.own("ROLLBACK")
+
     def create(self, schema: str) -> None:
         """Creates all tables of a new database. Checks that an existing one has this schema."""
         if self._writer.own("SELECT 1 FROM sqlite_master WHERE name = 'libraft_state'"):
@@ -78,7 +102,7 @@ class Tables:
         if self._writer.own("SELECT 1 FROM sqlite_master"):
             raise RuntimeError(
                 f"{self._path} has tables that libraft.sqlite has not created, and that the other "
-                "members may lack. Start with a new file, and load the data with commands"
+                "members may lack. Start with a new file, and pass this one to `Database.load`"
             )
         for table in _TABLES:
             self._writer.own(f"CREATE TABLE {table}")
@@ -88,9 +112,15 @@ class Tables:
             self._writer.executescript(schema)
         if self._writer.local_error is not None:
             raise self._writer.local_error
-        self.check_schema()
+        self._check_schema()
 
-    def check_schema(self) -> None:
+    def check_command(self) -> None:
+        """Raises if the command that has just run must not be committed."""
+        if not self._writer.is_reusable:
+            self._check_schema()
+        check_sequences(self._writer)
+
+    def _check_schema(self) -> None:
         """Raises for what neither the text of a statement nor the authorizer reveals."""
         check_loadable(self._writer)
         sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 ORDER BY name"
@@ -117,24 +147,36 @@ class Tables:
         """This also resets changes() and last_insert_rowid(), which a restart would change."""
         self._writer.own(_SET_APPLIED, *applied)
 
-    def advance(self, applied: Applied, named: Position, index: int) -> Applied:
+    def pass_over(self, applied: Applied, entry: int) -> Applied:
+        """Records only the index of an entry."""
+        applied = applied._replace(entry=entry)
+        self.set_applied(applied)
+        return applied
+
+    def begin_command(self, applied: Applied, command: Proposal | Outcome, entry: int) -> Applied:
+        """Writes what a command changes even if it fails. Its index is the new `position`."""
+        self._expire_keys(command.expire_through, applied)
+        return self._advance(applied, command.formation_base, entry)
+
+    def _advance(self, applied: Applied, named: Position, entry: int) -> Applied:
         """Records a command's index and the formation that it names, and returns the new row.
 
         Raises if the database is not the result of this log. The library knows an on-disk state
         only by its index, so it cannot tell the file of another formation from the right one.
         """
+        index = max(applied.position + 1, entry)
         if named.formation != NO_FORMATION:
             is_new = named.formation != applied.formation
             if is_new:
                 applied = Applied(
-                    index, named.formation, index, applied.entry, applied.last_command
+                    entry, named.formation, index, applied.position, applied.last_command
                 )
             # No proposer, not even one with a wrong file, names an index below the state that the
             # formation began with. So a right file passes, whichever entries were skipped since.
             has_foreign_commands = applied.base_command > named.log_index
             if has_foreign_commands or (is_new and self._first_entry(named.formation)):
                 raise RuntimeError(
-                    f"{self._path} belongs to another history of the group than entry {index}, "
+                    f"{self._path} belongs to another history of the group than entry {entry}, "
                     f"whose formation is {uuid.UUID(bytes=named.formation)}. Put back the file and "
                     "the -wal file that belong to this node's data directory. Or, if a majority "
                     "runs without this node, move all three away to get the state from the group"
@@ -142,8 +184,8 @@ class Tables:
             if is_new:
                 sql = "INSERT INTO libraft_formations VALUES (?, ?)"
                 self._writer.own(sql, index, named.formation)
-            applied = applied._replace(last_command=index)
-        applied = applied._replace(entry=index)
+        last = index if named.formation != NO_FORMATION or index > entry else applied.last_command
+        applied = Applied(entry, applied.formation, last, applied.base_entry, applied.base_command)
         self.set_applied(applied)
         return applied
 
@@ -156,7 +198,7 @@ class Tables:
             "LEFT JOIN libraft_keys ON key = ?",
             proposal.key,
         )
-        if command_hash == _hash(proposal.command):
+        if command_hash == hash_of(proposal.command):
             return bytes(result)
         if expired > self._index_in_this_history(proposal.since, applied):
             return KEY_EXPIRED
@@ -164,10 +206,41 @@ class Tables:
 
     def record_result(self, proposal: Proposal, index: int, result: bytes) -> None:
         if proposal.key:
-            row = (index, proposal.key, _hash(proposal.command), result)
-            self._writer.own("INSERT INTO libraft_keys VALUES (?, ?, ?, ?)", *row)
+            self.record_key(index, proposal.key, hash_of(proposal.command), result)
 
-    def expire_keys(self, through_index: int, applied: Applied) -> None:
+    def record_key(self, index: int, key: bytes, command_hash: bytes, result: bytes) -> None:
+        sql = "INSERT INTO libraft_keys VALUES (?, ?, ?, ?)"
+        self._writer.own(sql, index, key, command_hash, result)
+
+    def copy_to(self, other: sqlite3.Connection) -> None:
+        """Gives another database these tables."""
+        for table in _TABLES:
+            name = table.partition("(")[0]
+            other.execute(f"CREATE TABLE {table}")
+            for row in self._writer.own(f"SELECT * FROM {name}"):
+                other.execute(f"INSERT INTO {name} VALUES ({', '.join('?' * len(row))})", row)
+
+    def add_part(self, change: bytes, data: bytes) -> None:
+        """Keeps a part of a change that exceeds an entry. No command sees this table."""
+        self._writer.own("CREATE TABLE IF NOT EXISTS libraft_parts(change BLOB, data BLOB)")
+        self._writer.own("INSERT INTO libraft_parts VALUES (?, ?)", change, data)
+
+    def last_part(self) -> tuple[bytes, int]:
+        """The unfinished change, and its number of parts."""
+        if not self._writer.own("SELECT 1 FROM sqlite_master WHERE name = 'libraft_parts'"):
+            return b"", 0
+        sql = "SELECT change, rowid FROM libraft_parts ORDER BY rowid DESC LIMIT 1"
+        [(change, count)] = self._writer.own(sql)
+        return change, count
+
+    def parts(self) -> Iterator[bytes]:
+        for number in range(1, self.last_part()[1] + 1):
+            yield self._writer.own("SELECT data FROM libraft_parts WHERE rowid = ?", number)[0][0]
+
+    def discard_parts(self) -> None:
+        self._writer.own("DROP TABLE IF EXISTS libraft_parts")
+
+    def _expire_keys(self, through_index: int, applied: Applied) -> None:
         if through_index <= self._keyless_through:
             return
         [(last,)] = self._writer.own(
@@ -177,7 +250,7 @@ class Tables:
             _EXPIRED_KEYS_MAX,
         )
         if last is None:
-            self._keyless_through = min(through_index, applied.entry)
+            self._keyless_through = min(through_index, applied.position)
         else:
             self._writer.own("DELETE FROM libraft_keys WHERE entry <= ?", last)
             self._writer.own("UPDATE libraft_state SET expired = ?", last)
@@ -218,8 +291,8 @@ def schema_hash_of(schema: str) -> bytes:
 
 def _hash_text(schema: str) -> bytes:
     """Ignores the amount of white space, which a formatter may change."""
-    return _hash(" ".join(schema.split()).encode())
+    return hash_of(" ".join(schema.split()).encode())
 
 
-def _hash(data: bytes) -> bytes:
+def hash_of(data: bytes) -> bytes:
     return hashlib.sha256(data).digest()
