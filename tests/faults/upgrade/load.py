@@ -14,12 +14,12 @@ import threading
 import traceback
 
 import libraft
-from node import LEDGER, STORE, TENANT
+from node import DIARY, LEDGER, STORE, TENANT, Diary
 
 # A node that misses as many needs a snapshot.
 WRITES_PER_STEP = 250
 changed = threading.Condition()
-outcomes = {group: {"acknowledged": [], "rejected": []} for group in (STORE, LEDGER, TENANT)}
+outcomes = {it: {"acknowledged": [], "rejected": []} for it in (STORE, LEDGER, DIARY, TENANT)}
 watched = set()
 
 
@@ -61,6 +61,7 @@ def main():
         (watch, store.watch(prefix=""), store.revision()),
         (write, STORE, lambda text: store.put(text, "")),
         (write, LEDGER, lambda text: client.propose(LEDGER, text)),
+        (write, DIARY, libraft.proxy(Diary, client, DIARY).add),
         (write, TENANT, lambda text: client.propose(TENANT, text)),
     ]:
         threading.Thread(target=target, args=arguments, daemon=True).start()

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import libraft
 
-CATALOG, STORE, LEDGER, TENANT = 1, 2, 3, 10
+CATALOG, STORE, LEDGER, DIARY, TENANT = 1, 2, 3, 4, 10
 IS_NEWER = hasattr(libraft, "Evaluation")
 # A member that is down for a moment needs a snapshot.
 SHORT_LOG = {"snapshot_entries": 100, "retained_entries": 10}
@@ -90,6 +90,21 @@ class Tenant(libraft.StateMachine):
         self.texts = json.loads(reader.read())
 
 
+class Diary:
+    """The entries, in a replicated object."""
+
+    def __init__(self):
+        self.texts = []
+
+    @libraft.command
+    def add(self, text):
+        self.texts.append(text)
+
+    @libraft.query
+    def read(self):
+        return self.texts
+
+
 class Tenants(libraft.GroupFactory):
     def start(self, group):
         return Tenant(), {**SHORT_LOG, "machine_version": int(IS_NEWER)}
@@ -117,6 +132,7 @@ def main():
         node.start_catalog(CATALOG, Tenants(), **shared)
         node.start_store(STORE, **shared, **SHORT_LOG)
         node.start_group(LEDGER, Ledger(folder), **shared, **SHORT_LOG)
+        node.start_group(DIARY, libraft.ObjectStateMachine(Diary()), **shared, **SHORT_LOG)
         signal.sigwait([signal.SIGTERM])
 
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import libraft
-from node import CATALOG, LEDGER, STORE, TENANT
+from node import CATALOG, DIARY, LEDGER, STORE, TENANT, Diary
 
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "rig"))
@@ -81,7 +81,7 @@ class Site:
         def levels():
             return {group_id: it["feature_level"] for group_id, it in self.groups(member).items()}
 
-        wanted = dict.fromkeys((CATALOG, STORE, LEDGER, TENANT), level)
+        wanted = dict.fromkeys((CATALOG, STORE, LEDGER, DIARY, TENANT), level)
         wait_for(f"feature level {level}", lambda: levels() == wanted)
 
     def check(self, outcomes):
@@ -90,6 +90,7 @@ class Site:
             directory = member.directory / "raft"
             with libraft.Client.attach(directory) as client:
                 found = {it: json.loads(client.query(it, b"").value) for it in (LEDGER, TENANT)}
+                found[DIARY] = libraft.proxy(Diary, client, DIARY).read()
             with libraft.Store.attach(directory, STORE) as store:
                 found[STORE] = [item.key.decode() for item in store.range(prefix="")]
             for group, texts in found.items():
