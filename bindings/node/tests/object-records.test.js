@@ -5,7 +5,7 @@
 const assert = require('node:assert/strict');
 const { randomInt } = require('node:crypto');
 const test = require('node:test');
-const { inspect } = require('node:util');
+const { inspect, isDeepStrictEqual } = require('node:util');
 const { scripted } = require('./records.js');
 
 class Hold {
@@ -120,6 +120,8 @@ test('a view throws where it cannot be the real container', async () => {
     (it) => structuredClone(it.names),
     (it) => Map.prototype.get.call(it.map, 1),
     (it) => Set.prototype.add.call(it.set, 2),
+    (it) => isDeepStrictEqual(it.map, new Map([[1, 2]])),
+    (it) => isDeepStrictEqual(new Set([1]), it.set),
     (it) => (it.map.note = 1),
     (it) => Object.freeze(it.names),
     (it) => (it.names['__proto__'] = {}),
@@ -151,7 +153,7 @@ const STEPS = [
   (it) => it.map.values().find((one) => one instanceof Hold)?.pay(),
   (it) => [...it.set].map((one) => Array.isArray(one) && one.push(it.set.has(one))),
   (it) => [it.map.delete(it.map.keys().next().value), it.set.delete([...it.set].at(-1))],
-  (it) => [it.map instanceof Map, `${it.set}`, it.map.constructor.name, { ...it.names }, new Map(it.map)],
+  (it) => [it.map instanceof Map, `${it.set}`, { ...it.names }, new Map(it.map)],
   (it) => [inspect(it.map), inspect(it.set), Object.keys(it), Object.entries(it.names), Object.keys(it.map)],
   (it) => [it.set.union(new Set([9])), new Set([1, 'a']).intersection(it.set), it.set.isSubsetOf(it.map)],
   (it) => ([it.map, it.other] = [it.other, it.map]).length,
@@ -159,6 +161,7 @@ const STEPS = [
   (it) => void (it.names = { ...it.names, last: 1 }),
   (it) => void (it.set = new Set(it.set.values().drop(1))),
   (it) => it.other.clear(),
+  (it, key) => [Object.assign(Object.create(it.names), { [key]: 1 })[key], isDeepStrictEqual(it.names, { ...it.names })],
   (it, key) => {
     const old = it.other;
     it.other = new Map([[key, 1]]);

@@ -196,7 +196,7 @@ for (const name of Object.getOwnPropertyNames(Set.prototype)) {
 }
 
 function unsupported(): never {
-  throw new TypeError('a container whose items are records holds only plain items: use a copy');
+  throw new TypeError('this container is a view of records, which cannot do that: use a copy');
 }
 
 const FIXED = { preventExtensions: unsupported, setPrototypeOf: unsupported };
@@ -216,6 +216,8 @@ export function collectionView(table: Table, kind: 'Map' | 'Set'): object {
     ...FIXED,
     get(_, name, view) {
       if (name === ITEMS) return items;
+      // `isDeepStrictEqual` reads this first. It would go on to compare a view as an empty object.
+      if (name === 'constructor') unsupported();
       const holder = [own, COMMON].find((it) => Object.hasOwn(it, name)) ?? prototype;
       return Reflect.get(holder, name, view);
     },
@@ -236,6 +238,7 @@ export interface Naming {
 class Properties implements ProxyHandler<object> {
   readonly preventExtensions = unsupported;
   readonly setPrototypeOf = unsupported;
+  readonly view: object = new Proxy(Object.create(INSPECTED), this);
 
   constructor(
     readonly table: Table,
@@ -269,11 +272,13 @@ class Properties implements ProxyHandler<object> {
     return this.#inherits(name) || this.#hasOwn(name);
   }
 
-  set(_: object, name: string | symbol, value: unknown, view: object): boolean {
+  set(_: object, name: string | symbol, value: unknown, receiver: object): boolean {
     // The prototype may have a setter.
     if (this.#inherits(name) && !this.#hasOwn(name)) {
-      return Reflect.set(this.prototype!, name, value, view);
+      return Reflect.set(this.prototype!, name, value, receiver);
     }
+    // An object that inherits from the view gets a property of its own.
+    if (receiver !== this.view) return Reflect.set(Object.create(null), name, value, receiver);
     if (typeof name === 'symbol') unsupported();
     this.table.set(this.naming.identityOf(name), value);
     return true;
@@ -307,5 +312,5 @@ class Properties implements ProxyHandler<object> {
 }
 
 export function objectView(table: Table, prototype: object | null, naming: Naming): object {
-  return new Proxy(Object.create(INSPECTED), new Properties(table, prototype, naming));
+  return new Properties(table, prototype, naming).view;
 }
