@@ -76,7 +76,7 @@ def test_each_command_applies_once_while_members_are_killed(tmp_path, of_members
         assert "already used" in call("add_item", "é", "2", "-k", "dry_run=false", *again)[1]
         assert call("add_item", "fig", "-1") == (1, "raftctl: LookupError: sold out")
         assert call("missing") == (1, 'raftctl: there is no method "missing"')
-        assert "do not fit" in call("add_item")[1]
+        assert "do not fit" in call("count_of", "a", "b")[1]
 
 
 def test_raftctl_of_npm_ends_in_order_and_passes_on_its_streams_and_signals(tmp_path):

@@ -244,9 +244,14 @@ def test_a_timer_needs_no_caller_and_a_test_can_move_the_clock(tmp_path):
 
 
 def test_a_command_waits_for_a_change_and_keeps_its_key_meanwhile(tmp_path):
-    with replicate(Hall(), tmp_path) as hall, libraft.connect(Hall, directory=tmp_path) as client:
+    with (
+        replicate(Hall(), tmp_path) as hall,
+        (connected := libraft.connect(Hall, directory=tmp_path)) as client,
+    ):
         with fails(Code.TIMEOUT, "NotYet"):
             hall.take.options(idempotency_key="k", timeout=0.2)()
+        with fails(Code.ENTRY_REFUSED, "not yet"):  # only the proxy repeats it
+            connected.client.propose(1, Alone.encode("take"), idempotent=True, timeout=None)
         with ThreadPoolExecutor() as pool:
             blocked = pool.submit(hall.take.options(idempotency_key="k", timeout=None))
             awaited = pool.submit(asyncio.run, client.take.options(timeout=60).aio())

@@ -458,12 +458,12 @@ async fn repeat_keyed(
 
 /// Whether another attempt is safe, and may succeed later or on another member.
 pub(super) fn may_pass(error: &Error) -> bool {
-    use Code::{EvaluateFailed, NewerFormat, NoSpace, PermissionDenied, QueryFailed};
+    use Code::{EntryRefused, EvaluateFailed, NewerFormat, NoSpace, PermissionDenied, QueryFailed};
     (error.outcome == Outcome::Rejected || is_on(Bug::RepeatAProposalThatMayBeApplied))
         && !matches!(error.kind(), ErrorKind::Usage | ErrorKind::Internal)
         && !matches!(
             error.code,
-            EvaluateFailed | NewerFormat | NoSpace | PermissionDenied | QueryFailed
+            EntryRefused | EvaluateFailed | NewerFormat | NoSpace | PermissionDenied | QueryFailed
         )
 }
 
