@@ -211,6 +211,20 @@ def test_sessions_share_an_entry_and_may_use_chance(open_machine: OpenMachine) -
         assert (len(rows), rows) == (21 * 20, other.execute(sql).fetchall())
 
 
+@as_effects
+def test_a_function_of_sqlalchemy_replaces_that_of_sqlite_only_once_it_has_connected(
+    machine: Machine,
+) -> None:
+    def body(connection: sqlite3.Connection) -> None:
+        sql = "INSERT INTO t(a) VALUES (floor(2.5))"
+        connection.execute(sql)
+        with engine(connection).begin() as core:
+            core.execute(text(sql))
+
+    machine.run(body)
+    assert machine.run("SELECT typeof(a) FROM t") == [["real"], ["integer"]]
+
+
 def test_a_session_of_a_read_cannot_write(machine: Machine) -> None:
     with machine.read() as connection, Session(engine(connection)) as session:
         session.add(User(name="ada"))

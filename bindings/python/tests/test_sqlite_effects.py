@@ -188,6 +188,34 @@ def test_a_member_whose_replay_differs_stops_and_commits_nothing(
     assert (pair.follower.applied_index, compared(pair.follower)) == (1, before)
 
 
+def test_a_member_that_replaces_a_function_of_sqlite_stops(open_machine: OpenMachine) -> None:
+    class Replacing(Machine):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            connection.create_function("lower", 1, str.casefold, deterministic=True)
+
+    request = encode_command("INSERT INTO t(a) VALUES (lower('\N{GREEK CAPITAL LETTER PI}'))")
+    with pytest.raises(RuntimeError, match="differs from the leader's"):
+        open_machine("leader").lead([request], open_machine("follower", Replacing))
+
+
+@pytest.mark.parametrize("sql", ["CREATE TABLE 'libraft_parts'(a)", "DELETE FROM libraft_child"])
+def test_the_tables_that_effects_need_are_reserved(pair: Pair, sql: str) -> None:
+    with pytest.raises(CommandError, match="reserved"):
+        pair.run(sql)
+
+
+def test_only_a_write_to_a_virtual_table_needs_a_new_connection(pair: Pair) -> None:
+    def connection_of(sql: str) -> sqlite3.Connection:
+        lent = []
+        pair.run(lambda connection: [lent.append(connection), script(sql)(connection)])
+        return lent[0]
+
+    pair.run("CREATE VIRTUAL TABLE f USING fts5(a)")
+    first = connection_of(INSERT)
+    assert connection_of("INSERT INTO f VALUES ('word')") is first
+    assert connection_of(INSERT) is not first
+
+
 def test_an_error_of_the_network_fails_only_its_command(pair: Pair) -> None:
     def body(connection: sqlite3.Connection) -> None:
         connection.execute(INSERT)

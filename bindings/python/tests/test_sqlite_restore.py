@@ -23,7 +23,7 @@ from conftest import TIMEOUT_S, wait_for
 from libraft.sqlite import Database, gate
 from libraft.testing import ClusterNode
 from libraft.testing.fixtures import ClusterFactory
-from test_sqlite_machine import INSERT, Machine, OpenMachine
+from test_sqlite_machine import INSERT, Machine, OpenMachine, as_commands
 from test_sqlite_machine import open_machine as open_machine
 
 FILL = """
@@ -335,3 +335,18 @@ def test_a_database_closes_after_it_could_not_open_the_new_file(
     with pytest.raises(OSError, match="no descriptor"):
         restore(machine, snapshot)
     assert open_machine().count() == NEW_ROWS
+
+
+@as_commands
+def test_a_member_that_has_run_commands_takes_a_snapshot_with_an_index_of_dates(
+    open_machine: OpenMachine, machine: Machine
+) -> None:
+    source, writer = open_machine("source"), FirstLevel()
+    source.has_effects = True
+    source.run(FILL.format(NEW_ROWS))
+    source.run("CREATE INDEX by_day ON t(date(at))")
+    view = source.prepare_snapshot()
+    source.save_snapshot(view, writer)  # type: ignore[arg-type]
+    source.release_snapshot(view)
+    with contextlib.closing(sqlite3.connect(machine.path)):  # so that the snapshot is copied
+        assert not restore(machine, writer.getvalue())

@@ -89,6 +89,8 @@ class Connection(sqlite3.Connection):
         """Whether another statement wrote while that of `suspect_error` was unfinished."""
         self.virtual_tables: set[str] = set()
         """Their names, in lower case."""
+        self.has_written_virtual_table = False
+        """Whether a statement that may still be cached writes one, or a table that it keeps."""
         self.has_work_at_commit = False
         """Whether a commit may check deferred foreign keys, or flush virtual tables."""
         self.has_violations = False
@@ -232,6 +234,8 @@ class Connection(sqlite3.Connection):
         if not self._is_writer:
             return sql, ""
         code = rules.check_command_text(sql)
+        if self.journal is not None:
+            rules.check_effect_text(sql)
         self._has_savepoint |= "savepoint" in sql.lower()
         if self.virtual_tables and "rollback" in code.lower():
             self.note_rollback()
@@ -263,7 +267,7 @@ class Connection(sqlite3.Connection):
             failure = error
         return self.changes_since(before, cursor.rowcount), failure
 
-    def define(self, signature: Signature) -> None:
+    def define(self, signature: Any) -> None:
         """Creates a function of the leader that this program lacks. The journal has its values."""
 
         def missing(*_: object) -> NoReturn:
@@ -391,6 +395,8 @@ class Connection(sqlite3.Connection):
             return sqlite3.SQLITE_DENY
         if self._is_writer and rules.changes_cached_state(action, first, self.virtual_tables):
             self.is_reusable = False
+        if action in rules.WRITES and first.startswith(tuple(self.virtual_tables)):
+            self.has_written_virtual_table = True
         return sqlite3.SQLITE_OK
 
     def create_function(self, *arguments: Any, **options: Any) -> None:
@@ -408,6 +414,8 @@ class Connection(sqlite3.Connection):
             function = self._journaled(signature, function)
             self.guard(super().create_function, name, count, function, **options)
             self.alchemy.functions.add(name)
+            if self.journal is not None:
+                self.journal.statements.append(list(signature))
 
     _create_function = _setting("create_function", "func", 2)
     create_aggregate = _setting("create_aggregate", "aggregate_class", 2)

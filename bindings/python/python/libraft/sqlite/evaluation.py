@@ -56,8 +56,8 @@ class Evaluator:
         finally:
             writer = state.file.writer
             state.tables.roll_back()
-            writer.note_rollback()
-            writer.is_reusable &= writer.alchemy is None
+            # Both keep state in memory, which the rollback may not have undone.
+            writer.is_reusable &= writer.alchemy is None and not writer.has_written_virtual_table
         if len(data) > effects.PART_BYTES:
             return self._next_part(_LargeEffect(batch, results, data, os.urandom(16)), batch, 0)
         return Evaluation(results, effects.COMMANDS + data if data else b"")
@@ -114,6 +114,7 @@ class Evaluator:
         if (result := tables.earlier_result(proposal, applied)) is not None:
             return applied, result, outcome.encode()
         state.set_context(applied.position, batch.time_ms, batch.machine_version)
+        outcome.functions = list(writer.functions)
         journal = writer.journal = Journal()
         try:
             writer.own(f"SAVEPOINT {effects.SAVEPOINT}")
@@ -129,12 +130,13 @@ class Evaluator:
                 tables.begin_command(before, outcome, batch.index)
                 writer.own(f"SAVEPOINT {effects.SAVEPOINT}")
                 journal = writer.journal = Journal()
+                outcome.functions = list(writer.functions)
                 with writer.lent():
                     result = encoding.encode_value(state.program.execute(writer, command))
                 integrity.check_foreign_keys(writer)
             self._check(journal)
             writer.own(f"RELEASE {effects.SAVEPOINT}")
-            outcome.functions, outcome.statements = writer.functions, journal.statements
+            outcome.statements = journal.statements
         except Exception as error:
             result = self._fail(error)
         finally:

@@ -305,6 +305,7 @@ class DatabaseFile:
                 self._copy_from(received)
         finally:
             self._remove_received()
+        self.renew_writer()  # the old one's date functions may not suit the new schema
         self.sync()
         self.checkpoint()
 

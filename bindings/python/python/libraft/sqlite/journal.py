@@ -8,16 +8,18 @@ import functools
 import hashlib
 import re
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from libraft.sqlite import rules
 
 # A statement is `[sql, parameters, values, values by arguments, changed rows, has failed]`. Its
-# `sql` is None if it is that of the previous one.
+# `sql` is None if it is that of the previous one. A signature among them creates that function.
 type Statement = list[Any]
 # The method that creates a function, its name, its number of arguments, and `deterministic`.
 type Signature = tuple[str, str, int, bool]
+
+SIGNATURE_FIELDS = 4
 
 _RAISED: list[object] = []  # no value of SQLite is a list
 _PLAIN = (int, float, str, bytes, type(None))
@@ -30,14 +32,15 @@ _READS = re.compile(
 class Journal:
     """Records statements, or supplies the values of the one that is replayed."""
 
-    def __init__(self, *, is_replay: bool = False) -> None:
+    def __init__(self, leader_functions: Sequence[Signature] | None = None) -> None:
+        """A replay has the functions of the leader."""
         self.statements: list[Statement] = []
         self.running: Statement | None = None
         self.text = ""
         """The SQL of `running`."""
         self.error: BaseException | None = None
         """Why the statements do not tell what has happened. The command then fails."""
-        self._is_replay = is_replay
+        self._leader_functions = leader_functions
         self._is_in_function = False
         self._previous_text = ""
 
@@ -75,10 +78,13 @@ class Journal:
         if pure_name:
             key = hashlib.sha256(ascii((pure_name, arguments)).encode()).hexdigest()[:24]
             if key not in statement[3]:
+                functions = self._leader_functions
+                if functions is not None and all(it[1] != pure_name for it in functions):
+                    self.error = LookupError("the leader has not had this function")
                 statement[3][key] = _RAISED
                 statement[3][key] = self._compute(function, arguments)
             value = statement[3][key]
-        elif self._is_replay:
+        elif self._leader_functions is not None:
             if not statement[2]:
                 self.error = LookupError("it calls a function more often than on the leader")
                 raise self.error

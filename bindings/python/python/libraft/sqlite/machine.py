@@ -243,7 +243,6 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         """Replaces the database atomically. Open reads keep the state that they see."""
         state = self.__opened()
         with state.file.writing():
-            state.file.renew_writer_for(effects=True)  # only those functions suit every schema
             with state.file.receive(reader) as received:
                 row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
                 check_state("the database of the snapshot", row, self.schema)

@@ -8,7 +8,7 @@ from libraft._libraft import Entry
 from libraft.sqlite import effects, encoding
 from libraft.sqlite.connection import Connection
 from libraft.sqlite.effects import Outcome
-from libraft.sqlite.journal import Journal
+from libraft.sqlite.journal import SIGNATURE_FIELDS, Journal
 from libraft.sqlite.state import State
 from libraft.sqlite.tables import Applied
 
@@ -90,10 +90,13 @@ def _record(state: State, outcome: Outcome, before: Applied, index: int) -> Appl
 
 def _replay(writer: Connection, outcome: Outcome) -> str | None:
     """Returns the first difference from the leader."""
-    journal = writer.journal = Journal(is_replay=True)
+    journal = writer.journal = Journal(outcome.functions)
     try:
         with writer.lent():
             for statement in outcome.statements:
+                if len(statement) == SIGNATURE_FIELDS:
+                    writer.define(statement)
+                    continue
                 sql, parameters, values, _, changes, has_failed = journal.running = statement
                 journal.text = sql or journal.text
                 values.reverse()

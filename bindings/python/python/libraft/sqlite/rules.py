@@ -13,6 +13,7 @@ from libraft.sqlite.alchemy import KeptEngineError
 OWN_PREFIX = "/* libraft_internal */ "
 RESERVED = re.compile("libraft_(applied|formations|keys|state)", re.IGNORECASE)
 
+_RESERVED_FOR_EFFECTS = re.compile(r"libraft_(child|parent|parts)\b")
 _OF_STALE_CURSOR = "libraft_of_stale_cursor"
 _HOST_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS)
 _CACHED_CHARACTERS_MAX = 4096
@@ -42,7 +43,7 @@ _FULL_TEXT_PRAGMAS = ("data_version", "page_size")
 # Tables and functions that describe the connection, the process or the layout of the file.
 _LOCAL_TABLES = {"dbstat", "pragma_data_version", "sqlite_dbpage", "sqlite_memstat", "sqlite_stmt"}
 _LOCAL_FUNCTIONS = {"fts3_tokenizer", "fts5_source_id", "load_extension", "sqlite_offset"}
-_WRITES = {sqlite3.SQLITE_DELETE, sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE}
+WRITES = {sqlite3.SQLITE_DELETE, sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE}
 _QUERIES = {
     sqlite3.SQLITE_FUNCTION,
     sqlite3.SQLITE_PRAGMA,
@@ -151,6 +152,12 @@ def check_command_text(sql: str) -> str:
     return code
 
 
+def check_effect_text(sql: str) -> None:
+    """Refuses the names of tables that only effects need. A name may be a literal."""
+    if name := _RESERVED_FOR_EFFECTS.search(sql.lower()):
+        raise sqlite3.ProgrammingError(f"the name {name[0]} is reserved for libraft")
+
+
 def refusal(action: int, first: str, second: str, database: str, *, is_writer: bool) -> str | None:
     """Why an action is not authorized, or None. The names are in lower case."""
     if action == sqlite3.SQLITE_TRANSACTION:
@@ -185,7 +192,7 @@ def refusal(action: int, first: str, second: str, database: str, *, is_writer: b
 
 def changes_cached_state(action: int, table: str, virtual_tables: set[str]) -> bool:
     """Whether an action changes the schema, statistics, or the options of a virtual table."""
-    if action in _WRITES:
+    if action in WRITES:
         is_options = table.endswith("_config") and table.removesuffix("_config") in virtual_tables
         return is_options or table.startswith("sqlite_stat")
     return action not in _QUERIES
