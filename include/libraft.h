@@ -582,6 +582,8 @@
 #define LIBRAFT_PROBLEM_MACHINE_LINGERS 509
 // The class of a replicated object does not match its state.
 #define LIBRAFT_PROBLEM_CLASS_DIFFERS 510
+// The leader's class cannot run a timer of a replicated object.
+#define LIBRAFT_PROBLEM_TIMER_WAITS 511
 // The catalog has not started the groups of this node yet.
 #define LIBRAFT_PROBLEM_CATALOG_STARTING 601
 // The catalog has lost groups, and no node runs them.

@@ -285,6 +285,8 @@ enum class ProblemKind : std::int32_t {
   machine_lingers = LIBRAFT_PROBLEM_MACHINE_LINGERS,
   /// The class of a replicated object does not match its state.
   class_differs = LIBRAFT_PROBLEM_CLASS_DIFFERS,
+  /// The leader's class cannot run a timer of a replicated object.
+  timer_waits = LIBRAFT_PROBLEM_TIMER_WAITS,
   /// The catalog has not started the groups of this node yet.
   catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
   /// The catalog has lost groups, and no node runs them.

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use libraft::machine::{Alarm, Batch};
+use libraft::machine::{Alarm, Batch, ClassFit, Standing};
 use libraft::machine::{AnyReply, Argument, MachineKind, Opened, Reply, Request, RequestHandler};
 use libraft::machine::{
     MachineError, QueryHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
@@ -61,6 +61,12 @@ impl NativeAlarm {
     fn wake_at(&self, time_ms: &Bound<'_, PyAny>) -> PyResult<()> {
         self.0.wake_at(value::read::<Option<u64>>(time_ms, "time_ms")?);
         Ok(())
+    }
+
+    /// Gives the state machine a standing. While it converts, `evaluate` has no timeout.
+    fn set_converting(&self, is_converting: bool) {
+        let fit = if is_converting { ClassFit::Converts } else { ClassFit::Fits };
+        self.0.set_standing(Standing { fit, ..Standing::default() });
     }
 
     fn time_ms(&self) -> Option<u64> {

@@ -101,6 +101,10 @@ impl NativeObject {
         }
     }
 
+    fn pass_query_on(&self, why: &str) -> Vec<u8> {
+        self.0.lock().pass_query_on(why)
+    }
+
     fn end_query(&self, result: &[u8]) -> Vec<u8> {
         self.0.lock().end_query(result)
     }

@@ -126,6 +126,25 @@ def test_values_arrive_as_their_hints_say_or_not_at_all(tmp_path):
             echo.echo0("sell")
 
 
+class Patch(pydantic.BaseModel):
+    id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+    name: str | None = None
+    email: str | None = None
+    parts: list[Patch] = []
+
+
+def test_a_method_sees_which_fields_of_a_model_its_caller_has_set(tmp_path):
+    class Users:
+        @libraft.command
+        def patch(self, patch: Patch) -> tuple[list[set[str]], Patch]:
+            return [one.model_fields_set - {"id"} for one in (patch, *patch.parts)], patch
+
+    patch = Patch(name=None, parts=[Patch(email="a")])
+    with replicate(Users(), tmp_path) as users:
+        assert users.patch(patch)[0] == [{"name", "parts"}, {"email"}]
+        assert users.patch(patch)[1].model_dump() == patch.model_dump()
+
+
 class SoldOutError(LookupError):
     def __init__(self, seat, *, row):
         super().__init__(f"no seat {seat}")

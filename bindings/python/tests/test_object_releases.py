@@ -1,6 +1,7 @@
 """A replicated object whose class changes, or whose state is that of 1.0.0-rc.2."""
 
 import dataclasses
+import enum
 import json
 import time
 import uuid
@@ -10,7 +11,7 @@ import pydantic
 import pytest
 from conftest import fails
 from libraft import Code
-from libraft.testing import Cluster, entries
+from libraft.testing import Cluster, advance_clock, entries
 from object_rig import Alone, restore, saved
 
 
@@ -101,6 +102,42 @@ def test_a_migration_runs_once_and_bars_the_classes_that_lack_it():
     assert newer.restarted(later()).call("show") == {"value": {"ada": 50}}
 
 
+def test_a_migration_for_another_change_does_not_hide_a_rename():
+    other = type("Other", (Renamed,), {"step": libraft.migration(1)(lambda self: None)})
+    assert "`owed` and gained `debts`" in charged().restarted(other()).call("show")
+
+
+def test_a_call_that_meets_a_class_or_a_member_which_this_release_lacks_is_refused():
+    def shop_with(*types):
+        return libraft.state(types=types)(type("Shop", (Shop,), {"types": types}))()
+
+    shop = Alone(shop_with(enum.Enum("Kind", "OLD NEW", module=__name__)))
+    value(shop, "self.owed['x'] = self.types[0].NEW")
+    for older in (shop_with(), shop_with(enum.Enum("Kind", "OLD", module=__name__))):
+        older = shop.restarted(older)
+        assert "ask_leader" in older.query("show")
+        assert "the state holds" in older.call("run", "try: self.owed['x']\nexcept: self.owed = 0")
+
+
+def test_a_timer_that_no_class_can_run_is_reported_until_one_has_run_it(shops):
+    class Newer(Shop):
+        @libraft.command
+        def forget(self):
+            self.owed.clear()
+
+    cluster, install = shops
+    for node_id in (1, 2, 3):
+        shop = install(node_id, Newer)
+    shop.run("import libraft; libraft.context().call_later(3600, self.forget)")
+    for cls, is_reported in ((Shop, True), (Newer, False)):
+        for node_id in (1, 2, 3):
+            shop = install(node_id, cls)
+        advance_clock(cluster[1], 3600).result()
+        is_shown = lambda: "TIMER_WAITS" in dict(problems(cluster, cluster.leader()))  # noqa: E731
+        wait_until(lambda expected=is_reported, is_shown=is_shown: is_shown() == expected)
+        assert bool(shop.show()) == is_reported
+
+
 def test_a_migration_that_raises_changes_nothing():
     class Broken(Renamed):
         @libraft.migration(1)
@@ -134,11 +171,16 @@ def test_a_field_may_be_added_or_unknown_but_not_renamed(make):
     shop = Alone(shop_with(make(a=1, b=2)))
     value(shop, "self.owed['x'] = self.Job(b=7)")
     shop = shop.restarted(shop_with(make(a=1)))
-    value(shop, "self.owed['x'].a = 5")
+    value(shop, "self.owed['x'].a = 4")
+    value(shop, "import copy; self.owed['x'] = copy.replace(self.owed['x'], a=5)")
     shop = shop.restarted(shop_with(make(a=1, b=2, c=3)))
     assert value(shop, "job = self.owed['x']; result = job.a, job.b, job.c") == [5, 7, 3]
     renamed = shop.restarted(shop_with(make(a=1, b=2, d=0)))
-    assert "`c` and gained `d`" in value(renamed, "self.owed['x']")
+    assert "`c` and gained `d`" in renamed.call("run", "self.owed['x']")
+
+    reads = libraft.migration(1)(lambda self: list(self.owed.values()))
+    unrelated = shop.restarted(shop_with(make(a=1, b=2, d=0), step=reads))
+    assert "`c` and gained `d`" in unrelated.call("run", "self.owed['x']")
 
     def rename(self):
         for job in self.owed.values():
@@ -146,6 +188,40 @@ def test_a_field_may_be_added_or_unknown_but_not_renamed(make):
 
     migrated = shop.restarted(shop_with(make(a=1, b=2, d=0), step=libraft.migration(1)(rename)))
     assert value(migrated, "result = self.owed['x'].d") == 3
+
+
+def test_a_new_field_whose_default_varies_has_one_value():
+    @dataclasses.dataclass
+    class Job:
+        def __post_init__(self):
+            self.slug = "set by the class"
+
+    fields = [("tags", list, dataclasses.field(default_factory=list))]
+    fields += [("id", str, dataclasses.field(default_factory=lambda: str(uuid.uuid4())))]
+    newer = dataclasses.make_dataclass("Job", fields, bases=(Job,), module=__name__)
+
+    def shop_with(job):
+        members = {"Job": job, "id_of": libraft.query(lambda self: self.owed["x"].id)}
+        return libraft.state(types=[job])(type("Shop", (Shop,), members))()
+
+    older = dataclasses.make_dataclass("Job", [], bases=(Job,), module=__name__)
+    shop = Alone(shop_with(older))
+    value(shop, "self.owed['x'] = self.Job()")
+    shop = shop.restarted(shop_with(newer))
+    assert "`id`, whose default varies" in shop.call("id_of")
+    assert {"value": value(shop, "result = self.owed['x'].id")} == shop.query("id_of")
+
+
+def test_keys_whose_equality_a_release_has_changed_need_a_migration():
+    def shop_with(base, **members):
+        kind = base("Kind", {"ONE": "one"}, module=__name__)
+        return libraft.state(types=[kind])(type("Shop", (Shop,), {"Kind": kind, **members}))()
+
+    shop, read = Alone(shop_with(enum.Enum)), "result = self.owed.get(self.Kind.ONE)"
+    value(shop, "self.owed[self.Kind.ONE] = 5")
+    assert "another definition" in shop.restarted(shop_with(enum.StrEnum)).call("run", read)
+    step = libraft.migration(1)(lambda self: setattr(self, "owed", self.owed.copy()))
+    assert value(shop.restarted(shop_with(enum.StrEnum, step=step)), read) == 5
 
 
 class OwnSnapshot(Shop):

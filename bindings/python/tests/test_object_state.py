@@ -22,6 +22,7 @@ from typing import NamedTuple
 import libraft
 import pydantic
 import pytest
+from libraft._objects.keys import identity_of
 from libraft._objects.values import Classes, Codec
 from object_rig import Alone
 
@@ -53,6 +54,9 @@ class Model(pydantic.BaseModel):
     when: datetime.datetime
     notes: list[str] = []
     _cache: int = 0
+
+    def model_post_init(self, context):
+        self.notes.append("made")
 
 
 class Tree:
@@ -255,6 +259,7 @@ def test_one_record_may_share_and_form_cycles_within_itself():
         ("self.one[[]] = 1", "unhashable"),
         ("self.one[math.nan] = 1", "NaN is equal to no key"),
         ("json.dumps(self.two)", "not JSON serializable"),
+        ("json.dumps([self.two], default=str)", "not JSON serializable"),
     ],
 )
 def test_what_would_not_come_back_as_it_is_fails_its_command(code, names):
@@ -262,6 +267,29 @@ def test_what_would_not_come_back_as_it_is_fails_its_command(code, names):
     before = thing.query("state")["value"]
     assert names in run(thing, f"self.count = 5; {code}")
     assert thing.query("state")["value"] == before
+
+
+def test_classes_of_one_name_in_two_classes_stay_apart():
+    class Order:
+        class Status(enum.Enum):
+            OPEN = 1
+
+    class Payment:
+        class Status(enum.Enum):
+            OPEN = 1
+
+    codec, both = (
+        Codec(Classes(Thing, [Order.Status, Payment.Status])),
+        [*Order.Status, *Payment.Status],
+    )
+    assert codec.decode(codec.encode(both, str)) == both
+    assert len({identity_of(member) for member in both}) == 2
+
+
+def test_a_mutable_value_of_the_class_is_refused_unless_it_is_a_constant_or_a_tool():
+    with pytest.raises(libraft.ArgumentTypeError, match="belongs to the class"):
+        Alone(type("Wrong", (Thing,), {"stats": Item([])})())
+    Alone(type("Right", (Thing,), {"STATS": Item([]), "tool": Tree(os.getpid)})())
 
 
 def test_what_cannot_change_may_be_in_two_records():

@@ -1,4 +1,4 @@
-//! What the state machine of a replicated object tells its replica.
+//! What the state machine of a replicated object, or of `libraft.sqlite`, tells its replica.
 
 use std::sync::Arc;
 
@@ -16,7 +16,10 @@ pub const EVALUATES_FROM_LEVEL: u64 = u64::MAX;
 pub struct Standing {
     /// Whether the member may lead.
     pub fit: ClassFit,
-    /// A restart should not replay the entries up to here, so a snapshot is taken after them.
+    /// Why the member has postponed a timer that is still set.
+    pub timer_refusal: Option<Arc<str>>,
+    /// No member should replay the entries up to here, so a snapshot replaces them. For a state on
+    /// disk, those below feature level 3 count too.
     pub snapshot_index: Index,
 }
 
@@ -26,7 +29,7 @@ pub enum ClassFit {
     /// It can.
     #[default]
     Fits,
-    /// It first converts the state, which `evaluate_timeout_ms` does not limit.
+    /// It converts the state, which `evaluate_timeout_ms` does not limit.
     Converts,
     /// Likewise, but other classes then no longer fit. So any member whose class fits leads first.
     Migrates,

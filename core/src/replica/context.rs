@@ -1,5 +1,7 @@
 //! The context that all parts of a replica share: options, clock, identity and outbox.
 
+use std::sync::Arc;
+
 use super::data::clock::{Clock, Tick};
 use super::data::memory::MemoryShares;
 use super::data::meta::Meta;
@@ -23,8 +25,11 @@ pub struct Context<C> {
     /// Entries carry the time, but consensus never depends on it.
     pub time_ms: u64,
     pub wake_at_ms: u64,
-    /// Only a replicated object has it.
+    /// A later program may be unable to replay the commands up to here, so the log keeps none.
+    pub commands_end: Index,
+    /// Only the library's own state machines that evaluate have it.
     pub class_fit: Option<ClassFit>,
+    pub timer_refusal: Option<Arc<str>>,
     dropped_messages: u64,
     refusals_sent: u64,
 }
@@ -38,7 +43,9 @@ impl<C> Context<C> {
             shares: MemoryShares::UNLIMITED,
             time_ms: 0,
             wake_at_ms: NEVER,
+            commands_end: 0,
             class_fit: None,
+            timer_refusal: None,
             dropped_messages: 0,
             refusals_sent: 0,
             options,

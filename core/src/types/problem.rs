@@ -370,6 +370,10 @@ table! {
             the state, votes, and passes its calls on to the leader. Install a program whose class \
             matches."]
         #[severity(Unready)] ClassDiffers = 510,
+        /// The leader's class cannot run a timer of a replicated object.
+        #[advice = "The timer is kept, and tried every 10 s. Install a program that has its \
+            command, and the classes that the state holds."]
+        #[severity(Warning)] TimerWaits = 511,
 
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.

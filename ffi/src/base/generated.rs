@@ -618,6 +618,9 @@ pub const LIBRAFT_PROBLEM_MACHINE_LINGERS: i32 = 509;
 /// The class of a replicated object does not match its state.
 pub const LIBRAFT_PROBLEM_CLASS_DIFFERS: i32 = 510;
 
+/// The leader's class cannot run a timer of a replicated object.
+pub const LIBRAFT_PROBLEM_TIMER_WAITS: i32 = 511;
+
 /// The catalog has not started the groups of this node yet.
 pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;
 

@@ -596,6 +596,7 @@ export interface CatalogGroup {
  * - `'machine-lingers'`: A callback of the previous state machine still runs, or has abandoned
  *   work.
  * - `'class-differs'`: The class of a replicated object does not match its state.
+ * - `'timer-waits'`: The leader's class cannot run a timer of a replicated object.
  * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
  * - `'groups-lost'`: The catalog has lost groups, and no node runs them.
  * - `'id-in-use'`: The catalog has a group with this id, but the program has started that id
@@ -668,6 +669,7 @@ export type ProblemKind =
   | 'state-differs'
   | 'machine-lingers'
   | 'class-differs'
+  | 'timer-waits'
   | 'catalog-starting'
   | 'groups-lost'
   | 'id-in-use'

@@ -134,6 +134,7 @@ __all__ = [
     "Node",
     "NodeStatus",
     "NotLeaderError",
+    "NotYet",
     "ObjectStateMachine",
     "OnDiskStateMachine",
     "Operation",
@@ -166,14 +167,13 @@ __all__ = [
     "generate_client_key",
     "generate_cluster_key",
     "list_backups",
+    "migration",
     "proxy",
     "query",
     "remove_backups",
     "replicate",
-    "version",
-    "NotYet",
-    "migration",
     "state",
+    "version",
 ]
 
 __version__ = version()

@@ -129,6 +129,8 @@ class ProblemKind(enum.StrEnum):
     """A callback of the previous state machine still runs, or has abandoned work."""
     CLASS_DIFFERS = "class_differs"
     """The class of a replicated object does not match its state."""
+    TIMER_WAITS = "timer_waits"
+    """The leader's class cannot run a timer of a replicated object."""
     CATALOG_STARTING = "catalog_starting"
     """The catalog has not started the groups of this node yet."""
     GROUPS_LOST = "groups_lost"

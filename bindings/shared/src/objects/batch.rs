@@ -3,13 +3,14 @@
 //! The class first prepares the state, if it has not written it yet. The timers that are due
 //! follow, and then the requests. A step's changes stay only if it returns.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use libraft::Bytes;
 use libraft::machine::{Batch, EntryResult, Refusal};
 
-use super::class::StoredClass;
+use super::class::{Rename, StoredClass};
 use super::draft::{Draft, Savepoint};
 use super::state::Change;
 
@@ -49,14 +50,15 @@ pub enum Outcome {
     Raised(Bytes),
     /// A query has this result.
     Queried(Bytes),
-    /// The call has not run, or the preparation has failed, for this reason.
+    /// The class lacks the call's method or a class that the state holds, or the preparation has
+    /// failed, for this reason.
     Refused(String),
     /// A command waits for a change of the records.
     NotYet,
 }
 
 enum Running {
-    Preparation(StoredClass),
+    Preparation(StoredClass, Rename),
     Timer { number: u64, call: Bytes },
     Request,
 }
@@ -66,6 +68,7 @@ pub(super) struct Preparation {
     pub lacks: Vec<String>,
     pub version: u64,
     pub class: StoredClass,
+    pub rename: Rename,
 }
 
 pub(super) struct BatchRun {
@@ -74,6 +77,8 @@ pub(super) struct BatchRun {
     pub results: Vec<EntryResult>,
     /// Why the class cannot run commands, if it cannot.
     pub refusal: Option<String>,
+    /// The number of a timer that the class cannot run, and why.
+    pub refused_timer: Option<(u64, Arc<str>)>,
     preparation: Option<Preparation>,
     running: Option<(Running, Savepoint)>,
     result_bytes: usize,
@@ -93,6 +98,7 @@ impl BatchRun {
             batch,
             draft,
             refusal: None,
+            refused_timer: None,
             preparation,
             running: None,
             result_bytes: 0,
@@ -114,8 +120,8 @@ impl BatchRun {
     /// `None` at the end of the batch, which always answers its first request.
     pub fn next_step(&mut self) -> Option<Step> {
         assert!(self.running.is_none(), "a step ends before the next begins");
-        if let Some(Preparation { lacks, version, class }) = self.preparation.take() {
-            let (index, time_ms) = self.begin(Running::Preparation(class));
+        if let Some(Preparation { lacks, version, class, rename }) = self.preparation.take() {
+            let (index, time_ms) = self.begin(Running::Preparation(class, rename));
             return Some(Step::Prepare { index, time_ms, lacks, version });
         }
         loop {
@@ -170,15 +176,23 @@ impl BatchRun {
         (index, self.time_ms())
     }
 
-    pub fn end_step(&mut self, outcome: Outcome) {
-        let (running, savepoint) = self.running.take().expect("a step has begun");
+    pub fn end_step(&mut self, mut outcome: Outcome) {
+        let (mut running, savepoint) = self.running.take().expect("a step has begun");
+        if let (Running::Preparation(_, rename), Outcome::Returned(_)) = (&mut running, &outcome) {
+            // The migrations may have been for another change.
+            rename.lost.retain(|name| self.draft.state.has_attribute(name));
+            outcome = rename.refusal().map_or(outcome, Outcome::Refused);
+        }
+        if let (Running::Timer { number, .. }, Outcome::Refused(why)) = (&running, &outcome) {
+            self.refused_timer = Some((*number, why.as_str().into()));
+        }
         if !matches!(outcome, Outcome::Returned(_)) {
             self.draft.roll_back(savepoint);
         }
         self.must_store_counters |= matches!(outcome, Outcome::Returned(_) | Outcome::Raised(_));
         match (running, outcome) {
-            (Running::Preparation(_), Outcome::Refused(why)) => self.refusal = Some(why),
-            (Running::Preparation(class), _) => self.draft.change(Change::Class(class)),
+            (Running::Preparation(..), Outcome::Refused(why)) => self.refusal = Some(why),
+            (Running::Preparation(class, _), _) => self.draft.change(Change::Class(class)),
             (Running::Timer { number, call }, Outcome::Refused(_) | Outcome::NotYet) => {
                 let time_ms = self.time_ms().saturating_add(POSTPONEMENT_MS);
                 self.draft.change(Change::Schedule { number, time_ms, call });

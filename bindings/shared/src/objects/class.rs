@@ -54,22 +54,16 @@ impl StoredClass {
             format!("the state needs migration {}, which this class no longer has", version + 1)
         } else if *version < class.version {
             return ClassFit::Migrates;
-        } else if let Some((old, new)) = self.renamed_in(class, has_record) {
-            format!(
-                "the class has lost the attribute `{old}` and gained `{new}`, which looks like a \
-                 rename: declare a migration that moves or deletes `{old}`"
-            )
+        } else if let Some(why) = self.rename_in(class, has_record).refusal() {
+            why
         } else {
             return ClassFit::Fits;
         };
         ClassFit::Differs(why.into())
     }
 
-    fn renamed_in(
-        &self,
-        class: &Class,
-        has_record: impl Fn(&str) -> bool,
-    ) -> Option<(String, String)> {
+    /// The attributes that `class` has lost, and those that it has gained.
+    pub fn rename_in(&self, class: &Class, has_record: impl Fn(&str) -> bool) -> Rename {
         let names = &class.attributes | &class.defaults;
         let assigned = self.class.defaults.iter().filter(|name| has_record(name));
         let lost = self.class.attributes.iter().chain(assigned).filter(|it| !names.contains(*it));
@@ -78,8 +72,28 @@ impl StoredClass {
                 || self.class.defaults.contains(name)
                 || has_record(name)
         };
-        let lost = Vec::from_iter(lost.map(String::as_str));
-        let gained = Vec::from_iter(names.iter().filter(|it| !is_known(it)).map(String::as_str));
-        (!lost.is_empty() && !gained.is_empty()).then(|| (lost.join("`, `"), gained.join("`, `")))
+        let gained = names.iter().filter(|name| !is_known(name));
+        Rename { lost: lost.cloned().collect(), gained: gained.cloned().collect() }
+    }
+}
+
+#[derive(Default)]
+pub struct Rename {
+    pub lost: Vec<String>,
+    pub gained: Vec<String>,
+}
+
+impl Rename {
+    /// `None` unless a new attribute may hide the value of an old one.
+    pub fn refusal(&self) -> Option<String> {
+        if self.lost.is_empty() || self.gained.is_empty() {
+            return None;
+        }
+        let old = self.lost.join("`, `");
+        let new = self.gained.join("`, `");
+        Some(format!(
+            "the class has lost the attribute `{old}` and gained `{new}`, which looks like a \
+             rename: declare a migration that moves or deletes `{old}`"
+        ))
     }
 }

@@ -1,5 +1,7 @@
 //! The callbacks of a replicated object's state machine, apart from running the class's methods.
 
+use std::sync::Arc;
+
 use libraft::Bytes;
 use libraft::machine::{
     Alarm, Batch, ClassFit, EntryResult, Evaluation, MachineError, MachineResult, Standing,
@@ -31,6 +33,7 @@ pub struct ObjectMachine {
     outgoing: Option<Outgoing>,
     /// Why this class has failed to prepare the state.
     failure: Option<String>,
+    refused_timer: Option<(u64, Arc<str>)>,
     converted_index: u64,
     work: Work,
 }
@@ -73,6 +76,7 @@ impl ObjectMachine {
             parts: Vec::new(),
             outgoing: None,
             failure: None,
+            refused_timer: None,
             converted_index: 0,
             work: Work::Part,
         };
@@ -131,7 +135,13 @@ impl ObjectMachine {
                 self.state.timers.first().map(|((time_ms, _), _)| time_ms.saturating_sub(offset_ms))
             }
         });
-        self.alarm.set_standing(Standing { fit, snapshot_index: self.converted_index });
+        let waiting = self.refused_timer.clone().filter(|(it, _)| self.state.has_timer(*it));
+        let timer_refusal = waiting.map(|(_, why)| why);
+        self.alarm.set_standing(Standing {
+            fit,
+            timer_refusal,
+            snapshot_index: self.converted_index,
+        });
     }
 
     /// Applies the effects of some entries, each with its index.
@@ -240,8 +250,14 @@ impl ObjectMachine {
                 return QueryStep::OnDraft(stored.lacks(&self.class));
             }
         };
-        let answer = serde_json::json!({ "refused": &*why, "ask_leader": revision });
-        QueryStep::Answer(answer.to_string().into())
+        QueryStep::Answer(self.pass_query_on(&why).into())
+    }
+
+    /// Ends a query that this member's class cannot answer. Returns the answer.
+    pub fn pass_query_on(&mut self, why: &str) -> Vec<u8> {
+        self.work = Work::Part;
+        let revision = self.state.counters.revision;
+        serde_json::json!({ "refused": why, "ask_leader": revision }).to_string().into()
     }
 
     /// Returns the answer. `result` is a JSON object.
@@ -267,10 +283,12 @@ impl ObjectMachine {
             return;
         }
         let stored = self.stored_class();
+        let has_record = |name: &str| self.state.has_attribute(name);
         let preparation = || Preparation {
             lacks: stored.map_or_else(Vec::new, |stored| stored.lacks(&self.class)),
             version: stored.map_or(self.class.version, |stored| stored.class.version),
             class: StoredClass::after(stored, &self.class),
+            rename: stored.map(|it| it.rename_in(&self.class, has_record)).unwrap_or_default(),
         };
         let refusal = match self.fit() {
             ClassFit::Differs(why) => Some(why.to_string()),
@@ -299,7 +317,8 @@ impl ObjectMachine {
     pub fn end_batch(&mut self) -> Evaluation {
         if let Work::Batch(mut run) = std::mem::replace(&mut self.work, Work::Part) {
             let effect = run.take_effect();
-            let BatchRun { mut batch, results, refusal, .. } = *run;
+            let BatchRun { mut batch, results, refusal, refused_timer, .. } = *run;
+            self.refused_timer = refused_timer.or(self.refused_timer.take());
             if refusal != self.failure {
                 self.failure = refusal;
                 self.tell_replica();

@@ -34,6 +34,9 @@ const REQUESTS_MAX: usize = BATCH_ENTRIES_MAX as usize;
 /// A batch ends before its requests exceed this, but has at least one.
 const REQUESTS_BYTES_MAX: u64 = 1 << 20;
 
+/// The library's own state machines divide their effects to fit this, whatever the options are.
+const PARTS_BYTES_MAX: u64 = 1 << 20;
+
 pub struct Evaluator {
     batch: Option<Box<OpenBatch>>,
     /// Set until the state machine has answered, even if the batch is given up: at how many ticks
@@ -264,7 +267,8 @@ impl<C> CallHandler<'_, C> {
             return Err(Error::rejected(Code::EvaluateFailed, message));
         }
         let bytes = evaluation.bytes();
-        let bytes_max = self.cx.options.group.proposal_bytes_max;
+        let least = if self.cx.class_fit.is_some() { PARTS_BYTES_MAX } else { 0 };
+        let bytes_max = self.cx.options.group.proposal_bytes_max.max(least);
         if bytes > bytes_max {
             let message = format!(
                 "the effect and the result of the request have {bytes} bytes, which exceeds the \

@@ -253,12 +253,19 @@ impl<C> Replica<C> {
         self.cx.wake_at_ms = wake_at_ms.unwrap_or(NEVER);
     }
 
-    /// Gives the next drain the standing of a replicated object.
-    pub(crate) fn set_standing(&mut self, Standing { fit, snapshot_index }: Standing) {
+    /// Gives the next drain the standing of one of the library's own state machines.
+    pub(crate) fn set_standing(&mut self, standing: Standing) {
+        let Standing { fit, timer_refusal, snapshot_index } = standing;
+        self.cx.timer_refusal = timer_refusal;
         let is_effective = evaluates(&self.cx, self.members.membership());
         self.cx.class_fit = Some(if is_effective { fit } else { ClassFit::Fits });
-        if snapshot_index > self.snapshots.last_index() {
-            self.snapshots.want(Some(snapshot_index));
+        let mut commands_end = self.cx.commands_end.max(snapshot_index);
+        if !is_effective && self.cx.has_on_disk_machine() {
+            commands_end = self.phase.consensus().map_or(0, Consensus::last_index);
+        }
+        self.cx.commands_end = commands_end;
+        if is_effective && commands_end > self.snapshots.last_index() {
+            self.snapshots.want(Some(commands_end));
         }
     }
 

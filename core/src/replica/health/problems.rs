@@ -37,7 +37,7 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
-const OTHERS: [ProblemKind; 17] = [
+const OTHERS: [ProblemKind; 18] = [
     ProblemKind::Stopping,
     ProblemKind::NotAdded,
     ProblemKind::Fetching,
@@ -50,6 +50,7 @@ const OTHERS: [ProblemKind; 17] = [
     ProblemKind::Opening,
     ProblemKind::Lags,
     ProblemKind::ClassDiffers,
+    ProblemKind::TimerWaits,
     ProblemKind::Returning,
     ProblemKind::ProposalsWait,
     ProblemKind::InactiveSecondGroup,
@@ -288,6 +289,7 @@ impl<C> Diagnosis<'_, C> {
             }
             ProblemKind::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
             ProblemKind::ClassDiffers => self.class_difference().is_some(),
+            ProblemKind::TimerWaits => self.cx.timer_refusal.is_some() && roster.leads(),
             ProblemKind::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             ProblemKind::SnapshotsFail => self.snapshots.warning().is_some(),
             ProblemKind::SnapshotRefused => self.snapshots.full_recipients().next().is_some(),
@@ -408,6 +410,7 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::MachineStuck => self.describe_stuck_machine(),
             ProblemKind::StateDiffers => self.machine.comparisons().describe(roster.own_id),
             ProblemKind::ClassDiffers => self.class_difference().map(String::from),
+            ProblemKind::TimerWaits => self.cx.timer_refusal.as_deref().map(String::from),
             ProblemKind::Stalled => Some(self.describe_stall(roster)),
             ProblemKind::Lags => Some(self.describe_lag(roster)),
             ProblemKind::ProposalsWait => Some(self.describe_wait(roster)),

@@ -109,6 +109,9 @@ impl Compaction {
         let snapshot_index = roster.consensus.log().snapshot_index();
         let retained = if cx.outbox.space().is_full() { 0 } else { group.retained_entries };
         let mut index = snapshot_index.saturating_sub(retained);
+        if cx.commands_end <= snapshot_index {
+            index = index.max(cx.commands_end);
+        }
         // A number of entries does not bound their size.
         if cx.snapshot_log_bytes() > 0 {
             index = index.max(size.last_followed_by(cx.snapshot_log_bytes()).min(snapshot_index));

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::world::*;
-use crate::machine::Evaluation;
 use crate::machine::standing::{ClassFit, EVALUATES_FROM_LEVEL, Standing};
+use crate::machine::{Evaluation, MachineKind};
 use crate::replica::*;
 use crate::types::error::{Code, Outcome};
 use crate::types::ids::NodeId;
@@ -13,10 +13,16 @@ use crate::types::status::Role;
 const ALL: &[NodeId] = &[1, 2, 3];
 
 fn formed(level_of_third: u32) -> World {
+    formed_as(MachineKind::InMemory, level_of_third)
+}
+
+fn formed_as(machine_kind: MachineKind, level_of_third: u32) -> World {
     let mut world = World::default();
     for &node_id in ALL {
         let mut options = options(node_id, ALL);
         options.evaluates_from = Some(EVALUATES_FROM_LEVEL);
+        options.machine_kind = machine_kind;
+        options.group_mut().retained_entries = 100;
         if node_id == 3 {
             options.feature_level = level_of_third;
         }
@@ -29,7 +35,7 @@ fn formed(level_of_third: u32) -> World {
 }
 
 fn set_fit(world: &mut World, node_id: NodeId, fit: ClassFit) {
-    world.node_mut(node_id).standing = Some(Standing { fit, snapshot_index: 0 });
+    world.node_mut(node_id).standing = Some(Standing { fit, ..Standing::default() });
 }
 
 fn ask(world: &mut World, node_id: NodeId, text: &'static str, key: Option<u128>) -> u64 {
@@ -56,6 +62,20 @@ fn proposals_are_commands_below_level_3_and_requests_from_then_on() {
     ask(&mut world, 2, "b", None);
     world.settle();
     assert_eq!(world.applied(3), ["a", "b@1"]);
+}
+
+#[test]
+fn the_log_of_a_state_on_disk_keeps_no_command_once_the_level_has_risen() {
+    let mut world = formed_as(MachineKind::OnDisk, 2);
+    let call = ask(&mut world, 2, "a", None);
+    world.run(&[ALL], 5);
+    let index = world.outcome(call).as_ref().unwrap().index;
+    assert!(world.status(1).first_index <= index);
+    world.crash(3);
+    world.node_mut(3).options.feature_level = 3;
+    world.restart(3).unwrap();
+    world.run(&[ALL], 60);
+    assert!(ALL.iter().all(|node_id| world.status(*node_id).first_index > index));
 }
 
 #[test]
@@ -121,7 +141,7 @@ fn a_conversion_has_no_timeout_and_a_snapshot_follows_it() {
     }
     world.settle();
     let snapshot_index = world.outcome(call).as_ref().unwrap().index;
-    world.node_mut(1).standing = Some(Standing { fit: ClassFit::Fits, snapshot_index });
+    world.node_mut(1).standing = Some(Standing { snapshot_index, ..Standing::default() });
     world.run(&[ALL], 3);
-    assert_eq!(world.status(1).snapshot_index, snapshot_index);
+    assert_eq!(world.status(1).first_index, snapshot_index + 1);
 }

@@ -25,7 +25,8 @@ const BY_HAND: &[(&str, &[&str])] = &[
     ("machine", &["Batch", "Evaluation", "HostFaultError"]),
     ("machine", &["ConcurrentStateMachine", "OnDiskStateMachine", "Refusal", "StateMachine"]),
     ("objects", &["CommandError", "Context", "Method", "ObjectStateMachine", "Replicated"]),
-    ("objects", &["command", "connect", "context", "proxy", "query", "replicate"]),
+    ("objects", &["NotYet", "command", "connect", "context", "migration", "proxy", "query"]),
+    ("objects", &["replicate", "state"]),
     ("snapshot", &["SnapshotInfo", "SnapshotReader", "SnapshotWriter"]),
     ("storage", &["DirectoryStorage", "Storage"]),
 ];

@@ -10,11 +10,12 @@ import collections.abc
 import dataclasses
 import datetime
 import enum
+import functools
+import importlib
 import json
 import pathlib
 import typing
 import uuid
-import zoneinfo
 from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
@@ -44,14 +45,14 @@ loads = json.JSONDecoder(parse_constant=_refuse_constant).decode
 
 
 def _write_datetime(time: datetime.datetime) -> str:
-    zone = f"[{time.tzinfo.key}]" if isinstance(time.tzinfo, zoneinfo.ZoneInfo) else ""
+    zone = f"[{key}]" if (key := getattr(time.tzinfo, "key", None)) else ""
     return time.isoformat() + zone
 
 
 def _read_datetime(text: str) -> datetime.datetime:
     text, _, zone = text.removesuffix("]").partition("[")
     time = datetime.datetime.fromisoformat(text)
-    return time.astimezone(zoneinfo.ZoneInfo(zone)) if zone else time
+    return time.astimezone(importlib.import_module("zoneinfo").ZoneInfo(zone)) if zone else time
 
 
 def _write_bytes(data: bytes) -> str:
@@ -86,48 +87,58 @@ def encode_call(mark: Mark, args: Any, kwargs: Any) -> dict[str, Any]:
         args, kwargs = bound.args, bound.kwargs
     else:
         # The leader decides whether they fit, since its class may be another.
-        args, kwargs = _write(args, mark.name, 0), _write(kwargs, mark.name, 0)
+        args, kwargs = _write(args, mark.name), _write(kwargs, mark.name)
     return {"method": mark.name, "args": args, "kwargs": kwargs}
 
 
-def encode(value: Any, hint: Any, path: str) -> Any:
+def encode(value: Any, hint: Any, path: str, *, is_result: bool = False) -> Any:
     """Raises TypeError unless `decode` gives the value back."""
     if is_plain_json(value):
         return value
-    data = _write(value, path, 0)
+    data = _write(value, path, is_result=is_result)
     _compare(value, decode(data, hint, path), path, hint is not hints.NONE)
     return data
 
 
-def _write(value: Any, path: str, depth: int) -> Any:
+def _write(value: Any, path: str, depth: int = 0, *, is_result: bool = False) -> Any:
+    def write(item: Any, step: str) -> Any:
+        return _write(item, path + step, depth + 1, is_result=is_result)
+
     if isinstance(value, enum.Enum):
-        return _write(value.value, path, depth)
+        return write(value.value, "")
     if isinstance(value, str | int | float | None):
         if isinstance(value, int | float) and not abs(value) < _INTEGER_END:
             raise TypeError(f"{path} is NaN, infinite or longer than 600 digits")
         return value
-    if depth == _DEPTH_MAX:
+    if depth >= _DEPTH_MAX:
         raise TypeError(f"{path[:100]} is nested more than {_DEPTH_MAX} deep")
     if isinstance(value, dict):
-        written = ((_write(key, path, depth + 1), key, item) for key, item in value.items())
-        return {
-            text if isinstance(text, str) else dumps(text): _write(
-                it, f"{path}[{key!r}]", depth + 1
-            )
-            for text, key, it in written
-        }
+        items = ((write(key, ""), write(item, f"[{key!r}]")) for key, item in value.items())
+        return {key if isinstance(key, str) else dumps(key): item for key, item in items}
     if isinstance(value, (*_SEQUENCES, set, frozenset)):
-        items = [_write(item, f"{path}[{at}]", depth + 1) for at, item in enumerate(value)]
+        written = [write(item, f"[{at}]") for at, item in enumerate(value)]
         # Equal calls must have equal bytes, for their idempotency keys.
-        return items if isinstance(value, _SEQUENCES) else sorted(items, key=dumps)
-    for kind, (write, _) in _FORMS.items():
+        return written if isinstance(value, _SEQUENCES) else sorted(written, key=dumps)
+    for kind, (form, _) in _FORMS.items():
         if isinstance(value, kind):
-            return write(value)
+            return form(value)
     if hints.is_model(type(value)):
-        return value.model_dump(mode="json", by_alias=True, round_trip=True)
+        dump = functools.partial(value.model_dump, mode="json", by_alias=True, round_trip=True)
+        # A method may ask which fields its caller has set.
+        return (
+            dump() if is_result else _merged(dump(exclude_unset=True), dump(exclude_defaults=True))
+        )
     if not hints.is_of_program(value.__class__):
         raise TypeError(f"{path} is of type {type(value).__name__}, which cannot be sent")
-    return {name: _write(it, f"{path}.{name}", depth + 1) for name, it in fields_of(value).items()}
+    return {name: write(item, f".{name}") for name, item in fields_of(value).items()}
+
+
+def _merged(one: Any, other: Any) -> Any:
+    if isinstance(one, dict) and isinstance(other, dict):
+        return other | {key: _merged(item, other.get(key)) for key, item in one.items()}
+    if isinstance(one, list) and isinstance(other, list):
+        return list(map(_merged, one, other, strict=True))
+    return one
 
 
 def _compare(sent: Any, read: Any, path: str, has_hint: bool) -> None:
@@ -173,7 +184,7 @@ def _read(data: Any, hint: Any) -> Any:
         return data
     if issubclass(origin, enum.Enum):
         # JSON may have changed the type of the value.
-        members = (one for one in origin if _write(one, "", 0) == data)
+        members = (one for one in origin if _write(one, "") == data)
         return one if (one := next(members, None)) is not None else origin(data)
     if origin in _FORMS:
         return _FORMS[origin][1](data)

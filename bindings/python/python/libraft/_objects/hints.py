@@ -100,6 +100,11 @@ def is_of_program(cls: object) -> bool:
     return isinstance(cls, type) and cls.__module__.split(".")[0] not in sys.stdlib_module_names
 
 
+def stored_name(cls: type) -> str:
+    """It does not depend on the module or the function that defines the class."""
+    return cls.__qualname__.rpartition("<locals>.")[2]
+
+
 def is_model(cls: type) -> bool:
     """Whether it is a model of pydantic."""
     return hasattr(cls, "__pydantic_fields__") and hasattr(cls, "model_validate_json")

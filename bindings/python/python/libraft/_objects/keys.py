@@ -7,6 +7,8 @@ import uuid
 from decimal import Decimal
 from typing import Any
 
+from libraft._objects.hints import stored_name
+
 _EPOCH = datetime.datetime(1970, 1, 1)
 
 
@@ -31,7 +33,7 @@ def identity_of(key: Any) -> bytes | None:
         return _of_number(key)
     if isinstance(key, enum.Enum) and equality is object.__eq__:
         name = key.value if isinstance(key, enum.Flag) else key.name
-        return f"e{kind.__name__}.{name}".encode()
+        return f"e{stored_name(kind)}.{name}".encode()
     if kind is uuid.UUID:
         return b"u%x" % key.int
     if kind is datetime.date:

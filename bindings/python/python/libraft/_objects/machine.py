@@ -17,6 +17,7 @@ from libraft._objects import calls, commands, errors, hints
 from libraft._objects.context import Step, running
 from libraft._objects.marks import Mark, marks_of, migrations_of
 from libraft._objects.transaction import Layout, Transaction
+from libraft._objects.values import Purpose
 from libraft._objects.views import DictView
 from libraft._values import wrong_type
 from libraft.machine import Batch, ConcurrentStateMachine, Evaluation, Refusal, _alarm_of
@@ -88,9 +89,10 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
         if lacks is None:
             return self._records.end_query(self._query_object(data))
         outcome, result = self._call(data, None, lacks)
-        if outcome in ("refused", "is command"):
-            refusal = {"refused": result.decode(), "is_command": outcome == "is command"}
-            result = calls.dumps(refusal).encode()
+        if outcome == "refused":  # the leader may have a newer class
+            return self._records.pass_query_on(result.decode())
+        if outcome == "is command":
+            result = calls.dumps({"refused": result.decode(), "is_command": True}).encode()
         return self._records.end_query(result)
 
     def _query_object(self, data: bytes) -> bytes:
@@ -122,7 +124,7 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
         try:
             if not self._records.has_begun():
                 self._store()
-            transaction = Transaction(self._layout, self._records, is_migration=True)
+            transaction = Transaction(self._layout, self._records, "migration")
             with contextlib.ExitStack() as stack:
                 stack.callback(transaction.end)
                 stack.callback(
@@ -146,7 +148,7 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
         instance = self._object()
         if self._layout.has_callbacks:
             self._saved = self._layout.save()
-        Transaction(self._layout, self._records).store(instance)
+        Transaction(self._layout, self._records, "command").store(instance)
 
     def _call(self, data: bytes, numbers: _Numbers | None, lacks: list[str]) -> _Outcome:
         """Runs a request, or a query if there are no `numbers`."""
@@ -154,27 +156,15 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
             mark, args, kwargs = self._decode(data, is_request=numbers is not None)
         except _RefusedError as refusal:
             return refusal.args[0], refusal.args[1].encode(errors="replace")
-        transaction = Transaction(self._layout, self._records)
+        purpose: Purpose = "command" if mark.is_command else "query"
+        transaction = Transaction(self._layout, self._records, purpose)
         running.set(Step(self._records, self._marks, numbers if mark.is_command else None))
         try:
-            instance = transaction.open()
-            transaction.add_initial(lacks)
-            value = getattr(instance, mark.name)(*args, **kwargs)
-            value = value.copy() if type(value) is DictView else value
-            value = calls.encode(value, mark.hints.get("return", Any), f"the result of {mark.name}")
-            result = calls.dumps({"value": value}).encode()
-            if not mark.is_command:
-                return "queried", result
-            transaction.commit()
-            return "returned", result
-        except BaseException as error:
-            if isinstance(error, errors.NotYet) and mark.is_command:
-                return "not yet", b""
-            result = calls.dumps({"error": errors.describe(error)}).encode()
-            return "raised" if mark.is_command else "queried", result
+            outcome, result = _run(transaction, mark, args, kwargs, lacks)
         finally:
             running.set(None)
             transaction.end()
+        return ("refused", why.encode()) if (why := transaction.refusal) else (outcome, result)
 
     def _decode(self, data: bytes, *, is_request: bool) -> tuple[Mark, Any, Any]:
         try:
@@ -235,3 +225,25 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
             added = {name: layout.initial(name) for name in layout.attributes if name not in names}
             layout.instance.__dict__ = added | values
         return self._records.set_unconverted(names)
+
+
+def _run(
+    transaction: Transaction, mark: Mark, args: Any, kwargs: Any, lacks: list[str]
+) -> _Outcome:
+    try:
+        instance = transaction.open()
+        transaction.add_initial(lacks)
+        value = getattr(instance, mark.name)(*args, **kwargs)
+        value = value.copy() if type(value) is DictView else value
+        hint = mark.hints.get("return", Any)
+        value = calls.encode(value, hint, f"the result of {mark.name}", is_result=True)
+        result = calls.dumps({"value": value}).encode()
+        if not mark.is_command:
+            return "queried", result
+        transaction.commit()
+        return "returned", result
+    except BaseException as error:
+        if isinstance(error, errors.NotYet) and mark.is_command:
+            return "not yet", b""
+        result = calls.dumps({"error": errors.describe(error)}).encode()
+        return "raised" if mark.is_command else "queried", result

@@ -141,7 +141,7 @@ class Method[**P, R]:
                 return _fields_of(done)
             except Error as error:
                 is_barred = error.code in (Code.ENTRY_REFUSED, Code.PERMISSION_DENIED)
-                if "refused" in result or not is_barred:
+                if not is_barred:
                     raise
         return result
 

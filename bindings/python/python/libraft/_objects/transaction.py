@@ -17,7 +17,7 @@ from libraft._libraft import NativeObject, NativeReader, NativeWriter
 from libraft._objects import hints
 from libraft._objects.keys import identity_of
 from libraft._objects.marks import options_of
-from libraft._objects.values import Classes, Codec
+from libraft._objects.values import Classes, Codec, Purpose, is_mutable
 from libraft._objects.views import (
     DictView,
     SetView,
@@ -69,12 +69,16 @@ class Layout:
             if name.islower() and not name.startswith(("__", "_abc_", "_libraft_"))
             if not hasattr(type(value), "__get__") and not callable(value)
         ]
-        values = dict(vars(self.instance))
-        for name, value in values.items():
-            if type(value) is collections.defaultdict:
-                self.factories[name] = value.default_factory
-                values[name] = dict(value)
         codec, name = Codec(self.classes), type(self.instance).__name__
+        for key in self.defaults:
+            if is_mutable(members[key]) and _can_store(members[key]):
+                advice = "set it in `__init__`, or name it in capitals if it never changes"
+                raise TypeError(f"{name}.{key} belongs to the class, and is not stored: {advice}")
+        values = dict(vars(self.instance))
+        for key, value in values.items():
+            if type(value) is collections.defaultdict:
+                self.factories[key] = value.default_factory
+                values[key] = dict(value)
         self._initial = {
             key: codec.encode(value, lambda key=key: f"{name}.{key}")  # type: ignore[misc]
             for key, value in values.items()
@@ -102,6 +106,15 @@ class Layout:
         reader._finish()
 
 
+def _can_store(value: object) -> bool:
+    """Any other is a tool of the class, such as a connection, and no state."""
+    try:
+        Codec(Classes(object, [])).encode(value, str)
+    except TypeError:
+        return False
+    return True
+
+
 def _finish(name: str, returned: Any) -> None:
     check_done(name, asyncio.run(returned) if inspect.iscoroutine(returned) else returned)
 
@@ -117,12 +130,10 @@ _ENDED: Any = _Ended()
 class Transaction:
     """Call `end` in any case."""
 
-    def __init__(
-        self, layout: Layout, records: NativeObject, *, is_migration: bool = False
-    ) -> None:
+    def __init__(self, layout: Layout, records: NativeObject, purpose: Purpose) -> None:
         self._layout = layout
         self._records = records
-        self._codec = Codec(layout.classes, is_migration=is_migration)
+        self._codec = Codec(layout.classes, purpose)
         self._views: dict[str, View] = {}
         self._loaded: set[str] = set()
         self.values: dict[str, Any] = {}
@@ -145,6 +156,10 @@ class Transaction:
         else:
             self.object = self._codec.decode(whole)
         return self.object
+
+    @property
+    def refusal(self) -> str | None:
+        return self._codec.refusal
 
     def end(self) -> None:
         self._layout.current = None
@@ -186,7 +201,7 @@ class Transaction:
         elif kind in (_DICT, _DEFAULTDICT):
             self._views[name] = view = DictView(self._records, self._codec, name)
         else:
-            return self._codec.decode(data)
+            return self._codec.decode(data, name)
         if view is not None and kind == _DEFAULTDICT:
             own = self._layout.factories.get(name)
             view.default_factory = self._codec.decode(data[1:]) if data[1:] else own
@@ -241,7 +256,7 @@ class Transaction:
         """The attribute's record, those of its items, and whether these are all of its items."""
         codec = self._codec
         if type(value) not in _CONTAINERS:
-            return name, codec.encode(value, lambda: name), [], True
+            return name, codec.encode(value, lambda: name, name), [], True
         codec.add_container(value, lambda: name)
         is_view = value is self._views.get(name)
         if isinstance(value, set):
@@ -252,11 +267,14 @@ class Transaction:
                 not is_view,
             )
 
-        def encode(key: Any, item: Any) -> bytes:
-            return codec.encode(item, lambda: f"{name}[{key!r}]")
+        def encode(key: Any, item: Any, identity: bytes = b"") -> bytes:
+            return codec.encode(item, lambda: f"{name}[{key!r}]", (name, identity))
 
         if is_view:
-            items = [(it, b"", encode(*pair)) for it, pair in list(value._touched.items())]
+            items = [
+                (it, b"", encode(key, item, it))
+                for it, (key, item) in value._touched.copy().items()
+            ]
         else:
             items = [self._item(name, key, encode(key, item)) for key, item in value.items()]
         return name, self._dict_record(name, value), items, not is_view

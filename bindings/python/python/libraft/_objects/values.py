@@ -15,11 +15,12 @@ import importlib
 import io
 import pickle
 import uuid
-import zoneinfo
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, Literal, NoReturn
 
 from libraft._objects import hints
+
+type Purpose = Literal["command", "query", "migration"]
 
 _PROTOCOL = 5
 SCALARS = frozenset({str, int, float, bool, bytes, type(None)})
@@ -85,10 +86,11 @@ class Classes:
     def allow(self, allowed: Iterable[type]) -> None:
         for cls in allowed:
             if cls not in self.names:
-                self.names[cls] = cls.__name__
+                self.names[cls] = name = hints.stored_name(cls)
+                first = self.by_name.setdefault(name, cls)
                 # The class that `dataclass(slots=True)` has replaced lingers as a subclass.
-                if self.by_name.setdefault(cls.__name__, cls).__module__ != cls.__module__:
-                    raise TypeError(f"two of the state's classes are called {cls.__name__}")
+                if (first.__module__, first.__qualname__) != (cls.__module__, cls.__qualname__):
+                    raise TypeError(f"two of the state's classes are called {name}")
 
     def name_of(self, cls: type) -> str:
         if self.is_open and hints.is_of_program(cls):
@@ -106,22 +108,38 @@ class Classes:
 class Codec:
     """Reads and writes the records of one command."""
 
-    def __init__(self, classes: Classes, *, is_migration: bool = False) -> None:
+    def __init__(self, classes: Classes, purpose: Purpose = "command") -> None:
         self.classes = classes
-        self.is_migration = is_migration
+        self.is_migration = purpose == "migration"
+        self.is_query = purpose == "query"
+        self.refusal: str | None = None
+        """Why this class cannot read a record. The call is refused, whatever it has caught."""
         self.unknown_fields: dict[int, tuple[object, dict[str, Any]]] = {}
-        """What the instances with slots have no room for, by their ids."""
+        """The fields that a dataclass or a model does not declare, by the id of its instance."""
+        self._of_records: dict[object, tuple[object, dict[str, Any]]] = {}
         self._written: list[tuple[Callable[[], str], Any]] = []
 
-    def decode(self, data: bytes) -> Any:
+    def refuse(self, why: str) -> NoReturn:
+        self.refusal = why
+        raise TypeError(why)
+
+    def decode(self, data: bytes, record: object = None) -> Any:
+        """`record` is any name of the record, as long as `encode` gets the same."""
         decoder = _Decoder(io.BytesIO(data))
         decoder.codec = self
-        return decoder.load()
+        value = decoder.load()
+        if record and id(value) in self.unknown_fields:
+            self._of_records[record] = self.unknown_fields[id(value)]
+        return value
 
-    def encode(self, value: object, place: Callable[[], str]) -> bytes:
+    def encode(self, value: object, place: Callable[[], str], record: object = None) -> bytes:
         """Raises TypeError, with the name of the record, if the value cannot be stored."""
         if type(value) in SCALARS:
             return pickle.dumps(value, _PROTOCOL)
+        # `dataclasses.replace` copies only the fields that it knows.
+        old, unknown = self._of_records.get(record, (None, {}))
+        if type(old) is type(value):
+            self.unknown_fields.setdefault(id(value), (value, unknown))
         encoder = _Encoder(file := io.BytesIO(), _PROTOCOL)
         encoder.codec = self
         try:
@@ -164,7 +182,7 @@ class _Encoder(pickle.Pickler):
             return NotImplemented if is_standard else (named, (self.codec.classes.name_of(value),))
         if cls is uuid.UUID:
             return cls, (None, value.bytes)
-        if cls is zoneinfo.ZoneInfo and value.key:
+        if (cls.__module__, cls.__name__) == ("zoneinfo", "ZoneInfo") and value.key:
             return cls, (value.key,)
         if cls.__name__ == "TzInfo" and cls.__module__.startswith("pydantic"):
             return datetime.timezone, (value.utcoffset(None),)
@@ -210,7 +228,7 @@ class _Decoder(pickle.Unpickler):
 
     def named(self, name: str) -> Any:
         if name not in self.codec.classes.by_name:
-            raise TypeError(
+            self.codec.refuse(
                 f"the state holds a {name}, but this program allows no class of that name: list "
                 "it in `@libraft.state(types=[...])`"
             )
@@ -222,17 +240,19 @@ class _Decoder(pickle.Unpickler):
             return object.__new__(_with_dict(cls) if self.codec.is_migration else cls)
         if issubclass(cls, tuple):
             return cls(**value[0])
+        if not issubclass(cls, enum.Flag) and value[0] not in cls.__members__:
+            self.codec.refuse(f"the state holds {name}.{value[0]}, which this program lacks")
         return cls(value[0]) if issubclass(cls, enum.Flag) else cls[value[0]]
 
     def fill(self, instance: Any, fields: dict[str, Any]) -> None:
-        cls = type(instance)
+        cls = instance.__class__
         if hints.is_model(cls):
             return self._fill_model(instance, fields)
         if dataclasses.is_dataclass(cls) and cls is not self.codec.classes.own:
             declared = {one.name: one for one in dataclasses.fields(cls)}
-            for name in self._new_fields(cls, declared, fields):
+            for name in self._new_fields(instance, declared, fields):
                 if (one := declared[name]).default_factory is not dataclasses.MISSING:
-                    fields[name] = one.default_factory()
+                    fields[name] = self._default(cls, name, one.default_factory)
                 elif one.default is not dataclasses.MISSING:
                     fields[name] = one.default
         for name in copyreg._slotnames(cls):  # type: ignore[attr-defined]
@@ -241,30 +261,70 @@ class _Decoder(pickle.Unpickler):
         if hasattr(instance, "__dict__"):
             vars(instance).update(fields)
         elif fields:
-            self.codec.unknown_fields[id(instance)] = (instance, fields)
+            self.codec.unknown_fields.setdefault(id(instance), (instance, {}))[1].update(fields)
 
     def _fill_model(self, model: Any, fields: dict[str, Any]) -> None:
+        """Without `model_construct`, which would run `model_post_init` again."""
         cls, unset, private = type(model), fields.pop("__unset__"), fields.pop("__private__")
-        self._new_fields(cls, cls.model_fields, fields)
-        known = {name: fields.pop(name) for name in cls.model_fields if name in fields}
-        made = cls.model_construct(known.keys() - set(unset), **known)
-        model.__setstate__(made.__getstate__())
-        if private and model.__pydantic_private__ is not None:
-            model.__pydantic_private__.update(private)
-        if model.model_extra is not None:
-            model.model_extra.update(fields)
-        elif self.codec.is_migration:
-            vars(model).update(fields)
-        elif fields:
-            self.codec.unknown_fields[id(model)] = (model, fields)
+        declared, given = cls.model_fields, fields.keys() - set(unset)
+        extra = {
+            name: fields.pop(name)
+            for name in list(fields)
+            if name not in declared and _allows_extra(cls)
+        }
+        for name in self._new_fields(model, declared, fields):
+            if not (one := declared[name]).is_required():
+                make = functools.partial(
+                    one.get_default, call_default_factory=True, validated_data=fields
+                )
+                fields[name] = self._default(cls, name, make) if one.default_factory else make()
+        for name, one in cls.__private_attributes__.items():
+            if name not in private and (
+                one.default_factory or repr(one.default) != "PydanticUndefined"
+            ):
+                private[name] = one.default_factory() if one.default_factory else one.get_default()
+        model.__setstate__(
+            {
+                "__dict__": {name: fields[name] for name in declared if name in fields} | fields,
+                "__pydantic_fields_set__": given & {*fields, *extra},
+                "__pydantic_extra__": extra if _allows_extra(cls) else None,
+                "__pydantic_private__": private if cls.__private_attributes__ else None,
+            }
+        )
 
-    def _new_fields(self, cls: type, declared: dict[str, Any], stored: dict[str, Any]) -> list[str]:
-        """Those that a stored instance lacks. Raises TypeError if they look like renamed ones."""
+    def _new_fields(self, instance: Any, declared: Any, stored: dict[str, Any]) -> list[str]:
+        """Those that are to get their defaults. Only a migration sees the unknown ones."""
+        if declared.keys() == stored.keys():
+            return []
+        cls = instance.__class__
+        assigned = {it for base in cls.__mro__ for it in getattr(base, "__static_attributes__", ())}
         gained = [name for name in declared if name not in stored]
-        lost = gained and [it for it in stored if it not in declared and not hasattr(cls, it)]
-        if lost and not self.codec.is_migration:
-            raise TypeError(
+        lost = [it for it in stored if not (it in declared or it in assigned or hasattr(cls, it))]
+        if self.codec.is_migration:
+            # A default would hide a rename that the migration does not make.
+            return [] if lost else gained
+        if lost and gained:
+            self.codec.refuse(
                 f"{cls.__name__} has lost the field `{'`, `'.join(lost)}` and gained "
                 f"`{'`, `'.join(gained)}`, which looks like a rename: declare a migration"
             )
+        if lost:
+            is_visible = hasattr(instance, "__dict__") and not hints.is_model(cls)
+            unknown = {name: stored[name] if is_visible else stored.pop(name) for name in lost}
+            self.codec.unknown_fields[id(instance)] = (instance, unknown)
         return gained
+
+    def _default(self, cls: Any, name: str, factory: Callable[[], Any]) -> Any:
+        """A command stores the value, but each query would get another id or time."""
+        value = factory()
+        is_reading = isinstance(value, datetime.date | datetime.time | float | int) and value
+        if self.codec.is_query and (is_reading or value != factory()):
+            self.codec.refuse(
+                f"a stored {cls.__name__} lacks the field `{name}`, whose default varies: declare "
+                "a migration that reads each one"
+            )
+        return value
+
+
+def _allows_extra(model: Any) -> bool:
+    return bool(model.model_config.get("extra") == "allow")

@@ -6,9 +6,12 @@ Such code refuses a view instead.
 
 import collections
 import dis
+import enum
 import functools
+import itertools
 import os
 import sys
+import traceback
 from collections.abc import (
     Callable,
     ItemsView,
@@ -32,7 +35,15 @@ _MISSING: Any = object()
 class View:
     """The keys of a table, in their order."""
 
-    __slots__ = ("_changes", "_codec", "_name", "_others", "_records", "_table")
+    __slots__ = (
+        "_changes",
+        "_codec",
+        "_has_checked_keys",
+        "_name",
+        "_others",
+        "_records",
+        "_table",
+    )
     __hash__ = None  # type: ignore[assignment]
 
     def __init__(self, records: NativeObject, codec: Codec, name: str) -> None:
@@ -41,15 +52,28 @@ class View:
         self._name = name
         self._table = table_of(name)
         self._changes = 0
+        self._has_checked_keys = False
         # The identities of all keys, once a key has been used that has none of its own.
         self._others: dict[Any, bytes] | None = None
 
     def _identity(self, key: Any) -> bytes:
+        if type(key) is not str and type(key) is not int and not self._has_checked_keys:
+            self._check_keys(all_of_them=isinstance(key, enum.Enum))
         if (identity := identity_of(key)) is not None:
             return identity
         if self._others is None:
             self._others = {key: identity for identity, key in self._walk()}
         return self._others.setdefault(key, invented_identity())
+
+    def _check_keys(self, *, all_of_them: bool) -> None:
+        """A release may have changed what a class of keys is equal to. An enum has few members."""
+        self._has_checked_keys = True
+        for identity, key in itertools.islice(self._walk(), None if all_of_them else 1):
+            if identity_of(key) != (None if identity.startswith(b"?") else identity):
+                self._codec.refuse(
+                    f"the key {key!r} of {self._name} was stored by another definition of its "
+                    f"class: declare a migration that sets `{self._name}` to a copy"
+                )
 
     def _walk(self, *, reverse: bool = False) -> Iterator[tuple[bytes, Any]]:
         """Not a generator itself: a change counts from this call on."""
@@ -89,6 +113,10 @@ class View:
         return bool(self.copy() == other)
 
     def __repr__(self) -> str:
+        # With `default=str`, JSON would hold this text in place of the container.
+        callers = (frame for frame, _ in itertools.islice(traceback.walk_stack(sys._getframe()), 3))
+        if any(frame.f_globals.get("__name__") == "json.encoder" for frame in callers):
+            raise TypeError(f"{self._name} is not JSON serializable: pass its `copy()`")
         return repr(self.copy())
 
     def __reduce_ex__(self, protocol: Any) -> Any:
@@ -137,7 +165,7 @@ class DictView(View, MutableMapping[Any, Any]):
             return touched[1]
         if (data := self._records.get(self._table, identity)) is None:
             return default
-        if type(value := self._codec.decode(data)) not in SCALARS:
+        if type(value := self._codec.decode(data, (self._name, identity))) not in SCALARS:
             self._touched[identity] = (key, value)
         return value
 

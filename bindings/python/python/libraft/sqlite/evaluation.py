@@ -5,7 +5,7 @@ import os
 import time
 from dataclasses import dataclass
 
-from libraft.machine import Batch, Evaluation, Refusal
+from libraft.machine import Batch, Evaluation, Refusal, _alarm_of
 from libraft.sqlite import effects, encoding, integrity, loading
 from libraft.sqlite.effects import Outcome
 from libraft.sqlite.encoding import Proposal
@@ -34,6 +34,8 @@ class Evaluator:
     def __init__(self, state: State) -> None:
         self._state = state
         self._large: _LargeEffect | None = None
+        self._alarm = _alarm_of(state.program)
+        self._alarm.set_converting(False)
 
     def evaluate(self, batch: Batch) -> Evaluation:
         state, large, self._large = self._state, self._large, None
@@ -54,6 +56,7 @@ class Evaluator:
                 return Evaluation([], effects.VACUUM) if result is None else Evaluation([result])
             results, data = self._run_batch(batch)
         finally:
+            self._alarm.set_converting(False)
             writer = state.file.writer
             state.tables.roll_back()
             # Both keep state in memory, which the rollback may not have undone.
@@ -126,6 +129,7 @@ class Evaluator:
             if result is None:
                 if not is_first:
                     return None
+                self._alarm.set_converting(True)
                 state.begin_migration()
                 tables.begin_command(before, outcome, batch.index)
                 writer.own(f"SAVEPOINT {effects.SAVEPOINT}")

@@ -116,6 +116,8 @@ public enum ProblemKind {
     MACHINE_LINGERS(509),
     /** The class of a replicated object does not match its state. */
     CLASS_DIFFERS(510),
+    /** The leader's class cannot run a timer of a replicated object. */
+    TIMER_WAITS(511),
     /** The catalog has not started the groups of this node yet. */
     CATALOG_STARTING(601),
     /** The catalog has lost groups, and no node runs them. */
