@@ -92,7 +92,9 @@ def write():
     (WORK / "node/log/reserve").unlink()
     with tarfile.open(PACKED, "w:gz") as packed:
         for name in ("node", "archive", "shown"):
-            packed.add(WORK / name, name, filter=lambda it: it.replace(uname="", gname="", deep=False))
+            packed.add(
+                WORK / name, name, filter=lambda it: it.replace(uname="", gname="", deep=False)
+            )
 
 
 def next_release(cls):
