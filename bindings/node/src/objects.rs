@@ -87,6 +87,11 @@ impl NativeObject {
     }
 
     #[napi(catch_unwind)]
+    pub fn pass_query_on(&mut self, why: String) -> String {
+        text(&self.0.pass_query_on(&why))
+    }
+
+    #[napi(catch_unwind)]
     pub fn begin_batch(&mut self, requests: Vec<&[u8]>, time_ms: f64, index: f64, term: f64) {
         self.0.begin_batch(Batch {
             requests: requests.into_iter().map(Bytes::copy_from_slice).collect(),

@@ -81,19 +81,54 @@ test("the classes of the constructor's values are allowed", async () => {
   assert.equal(await state.run((it) => it.holds.get('a').pay()), true);
 });
 
-test('one mutable object in two records fails the command, unless the class is one record', async () => {
+test('one object in two records fails the command, unless the class is one record', async () => {
   const create = () => ({ jobs: new Map([[1, { n: 0 }]]), current: null });
   const share = (it) => void (it.current = it.jobs.get(1));
   const state = scripted(create);
-  await assert.rejects(state.run(share), /this.jobs\[1\] and this.current hold the same mutable object/);
+  await assert.rejects(state.run(share), /this.jobs\[1\] and this.current hold the same object/);
   await assert.rejects(state.run((it) => void (it.current = it.jobs)), /this.jobs and this.current/);
   await assert.rejects(state.run((it) => void (it.current = [it.jobs])), /this.jobs and this.current/);
-  await state.run((it) => void (it.one = it.other = Object.freeze({ n: 1 })));
+  await assert.rejects(state.run((it) => void (it.one = it.other = Object.freeze({ n: 1 }))), /this.one/);
 
   const whole = scripted(create, { oneRecord: true });
   await whole.run(share);
   await whole.run((it) => it.current.n++);
   assert.equal(await whole.ask((it) => it.jobs.get(1).n), 1);
+});
+
+const Status = { OPEN: Object.freeze({ name: 'open' }) };
+
+class Color {
+  static RED = Object.freeze(new Color());
+  static LOOSE = new Color();
+}
+
+test('a constant keeps its identity: as a value, a key, an initial value and a result', async () => {
+  for (const oneRecord of [false, true]) {
+    const create = () => ({ color: Color.RED, counts: new Map([[Color.RED, 0]]), list: [] });
+    const state = scripted(create, { oneRecord, constants: { Status } });
+    const count = (it) => {
+      for (const key of [it.color, Status.OPEN]) it.counts.set(key, (it.counts.get(key) ?? 0) + 1);
+      it.list.push({ status: Status.OPEN });
+    };
+    for (let i = 0; i < 2; i++) await state.run(count);
+    assert.deepEqual(await state.ask((it) => [...it.counts.values()]), [2, 2]);
+    assert.ok(await state.ask((it) => it.list[0].status === Status.OPEN && it.counts.keys().next().value === Color.RED));
+    assert.equal(await state.ask((it) => it.list[1].status), Status.OPEN);
+  }
+});
+
+test('an object that would lose its identity is refused, unlike a new frozen one', async () => {
+  const { freeze } = Object;
+  for (const oneRecord of [false, true]) {
+    const state = scripted(() => ({ list: [] }), { oneRecord, types: [Color] });
+    await assert.rejects(state.run((it) => it.list.push(Status.OPEN)), /list\[0\] was frozen before.*`static constants`/);
+    await assert.rejects(state.run((it) => it.list.push(Object.freeze(Status.OPEN))), /was frozen before/);
+    await assert.rejects(state.run((it) => it.list.push(Color.LOOSE)), /Color.LOOSE is not frozen/);
+    for (const length of [1, 2]) assert.equal(await state.run((it) => it.list.push(Object.freeze({}))), length);
+    await assert.rejects(scripted(() => ({ status: Status.OPEN }), { oneRecord }).run(() => 1), /status was frozen before/);
+  }
+  assert.equal(Object.freeze, freeze);
 });
 
 test('an effect holds little more than what has changed', async () => {

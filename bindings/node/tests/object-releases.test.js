@@ -66,6 +66,95 @@ test('a record can name only a class that the program allows', async () => {
   await assert.rejects((await release(first, { hold: null })).ask((it) => it.hold), /the state holds a Hold/);
 });
 
+test('a call that cannot read a record is refused whatever it catches, and its timer waits', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  const OPEN = Object.freeze({});
+  const statics = { types: [Account], constants: { OPEN } };
+  for (const value of [new Account(), OPEN]) {
+    const first = scripted(() => ({ value: null, fired: 0 }), statics);
+    const fire = script((it) => it.value && it.fired++);
+    await first.run((it) => (it.value = value) && context().callLater(0, 'command', fire));
+    const lacking = await release(first, { value: null, fired: 0 });
+    const swallow = (it) => assert.throws(() => it.value);
+    for (const call of [lacking.run, lacking.ask]) {
+      await assert.rejects(call(swallow), { code: 'ENTRY_REFUSED', message: /the state holds/ });
+    }
+    assert.match(mock.calls.at(-1).arguments[0], /a timer is postponed/);
+    const back = Object.assign(await release(lacking, { value: null, fired: 0 }, statics), { timeMs: 60_000 });
+    assert.equal(await back.run((it) => it.fired), 1);
+  }
+});
+
+test('a member passes on a query that it refuses, and its answer stands if the leader refuses', async () => {
+  const leader = withScripts(new Members(new (class extends Shop { static types = [Account]; static queries = ['size']; size() { return 1; } })()));
+  await leader.run((it) => void it.stock.set('a', new Account()));
+  leader.machines.push((await leader.release(new Shop())).machines[0]);
+  assert.equal(await leader.ask((it) => it.stock.get('a').balance), 0);
+  assert.equal(await leader.proxy.size(), 1);
+  leader.group.propose = () => Promise.reject(Object.assign(new Error('read only'), { code: 'PERMISSION_DENIED' }));
+  await assert.rejects(leader.proxy.size(), { code: 'ENTRY_REFUSED', message: /no method "size"/ });
+});
+
+class Account {
+  balance = 0;
+}
+
+/** The static fields of a release whose `Account` has these fields. */
+const accountWith = (create) => ({ types: [class Account { constructor() { Object.assign(this, create()); } }] });
+
+async function withAccount(oneRecord) {
+  const first = scripted(() => ({ account: null }), { oneRecord, types: [Account] });
+  await first.run((it) => void (it.account = Object.assign(new Account(), { balance: 100 })));
+  return (create, statics = {}, methods = {}) => release(first, { account: null }, { ...accountWith(create), ...statics }, methods);
+}
+
+for (const oneRecord of [false, true]) {
+  test(`a stored instance gets the defaults of new fields, with oneRecord ${oneRecord}`, async () => {
+    const next = await withAccount(oneRecord);
+    assert.deepEqual(await (await next(() => ({ balance: 0, tags: [] }))).ask((it) => ({ ...it.account })), { balance: 100, tags: [] });
+    assert.equal(await (await next(() => ({}))).run((it) => it.account.balance), 100);
+    await assert.rejects((await next(() => ({ balance: 0, fee: NaN }))).run((it) => it.account), /`fee`, whose default is NaN/);
+    const varying = await next(() => ({ balance: 0, id: Math.random() }));
+    const id = (it) => it.account.id;
+    await assert.rejects(varying.ask(id), { code: 'ENTRY_REFUSED', message: /`id`, whose default varies/ });
+    assert.equal(await varying.run(id), await varying.ask(id));
+  });
+
+  test(`a renamed field is refused until a migration moves it, with oneRecord ${oneRecord}`, async () => {
+    const next = await withAccount(oneRecord);
+    const renamed = () => ({ cents: 0 });
+    const add = (it) => (it.account.cents += 5);
+    const refusal = { code: 'ENTRY_REFUSED', message: /Account has lost the field `balance` and gained `cents`/ };
+    await assert.rejects((await next(renamed)).run(add), refusal);
+    const migrated = (migrate) => next(renamed, { migrations: { 1: 'migrate' } }, { migrate });
+    await assert.rejects((await migrated(function () { this.account.note = 1; })).run(add), refusal);
+    const moved = await migrated(function () {
+      this.account.cents = this.account.balance;
+      delete this.account.balance;
+    });
+    assert.equal(await moved.run(add), 105);
+  });
+}
+
+test('without a release, an instance keeps just the fields that the program has given it', async () => {
+  class Needy { constructor({ name }) { this.name = name; } }
+  const state = scripted(() => ({ list: [] }), { types: [Account, Needy] });
+  const odd = Object.assign(new Account(), { closed: true });
+  delete odd.balance;
+  const list = [odd, new Needy({ name: 'a' })];
+  await state.run((it) => it.list.push(...list));
+  for (const call of [state.run, state.ask]) assert.deepEqual(await call((it) => it.list), list);
+});
+
+test("a timer's argument gets the defaults of new fields", async () => {
+  const statics = { commands: ['keep'] };
+  const methods = { keep(account) { this.kept = { ...account }; } };
+  const first = await release(scripted(() => ({})), {}, { ...statics, types: [Account] }, methods);
+  await first.run(() => context().callLater(0, 'keep', new Account()));
+  const second = await release(first, {}, { ...statics, ...accountWith(() => ({ balance: 0, fee: 2 })) }, methods);
+  assert.deepEqual(await second.run((it) => it.kept), { balance: 0, fee: 2 });
+});
+
 test('a release may declare itself one record', async () => {
   const first = scripted(() => ({ jobs: new Map([[1, { n: 1 }]]) }));
   await first.run(() => 1);
@@ -199,6 +288,24 @@ test('below level 3, a command has the context and the failures of 1.0.0-rc.2', 
   const recurse = () => recurse() + 1;
   await assert.rejects(apply(machine, call('command', [script(recurse)])), RangeError);
   assert.throws(context, { code: 'INVALID_ARGUMENT' });
+});
+
+test('below level 3, a bigint arrives as a number, in commands and queries alike', async () => {
+  const members = new Members(new (class extends Shop { static queries = ['has']; has(key) { return this.stock.has(key); } })());
+  members.group.propose = async (data) => {
+    const result = await apply(members.machines[0], data);
+    if (result instanceof Refusal) throw Object.assign(new Error(result.message), { code: 'ENTRY_REFUSED' });
+    return { result: Buffer.from(result) };
+  };
+  assert.equal(await members.proxy.addItem(5n, 2n), 2);
+  assert.equal(await members.proxy.has(5n), true);
+});
+
+test('an old state with frozen objects opens whole', async () => {
+  const OPEN = Object.freeze({ name: 'open' });
+  const members = withScripts(new Members(Object.assign(new Shop(), { status: OPEN })));
+  await apply(members.machines[0], call('command', [script((it) => void it.stock.set('a', [OPEN]))]));
+  assert.deepEqual(await members.run((it) => [it.status, it.stock.get('a')]), [OPEN, [OPEN]]);
 });
 
 test('an old snapshot keeps aliases, and what a newer constructor adds', async () => {

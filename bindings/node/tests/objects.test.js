@@ -19,7 +19,7 @@ class Order {
 
 const FAILURES = {
   own: () => {
-    throw Object.assign(new (class Late extends SoldOut {})('no pears'), { item: 'pear', retry() {} });
+    throw Object.assign(new (class Late extends SoldOut {})('no pears'), { item: 'pear', id: 7n, retry() {} });
   },
   range: () => new Array(-1),
   result: () => ({ ids: new WeakMap() }),
@@ -101,7 +101,7 @@ for (const open of [member, client]) {
 
   test(`the values of a ${open.name} arrive as they are, and others are refused by name`, async (t) => {
     const shop = await open(t);
-    const exact = [-(10n ** 599n), 2n ** 53n, 2 ** 53 - 1, 2 ** 60, 0.1, '\ud800\\"[12345678901234567890'.repeat(70)];
+    const exact = [5n, new Map([[1n, { id: 0n }]]), -(10n ** 599n), 2n ** 53n, 2 ** 53 - 1, 2 ** 60, 0.1, '\ud800\\"[12345678901234567890'.repeat(70)];
     const typed = [undefined, new Set([new Order()]), new Map([['a', Buffer.of(1)]]), new Map([[[1], Uint8Array.of(2)]])];
     for (const value of [exact, typed, undefined, null, JSON.parse('{"__proto__":1}')]) {
       assert.deepEqual(await shop.echo(value), value);
@@ -118,7 +118,7 @@ for (const open of [member, client]) {
 
   test(`errors reach a ${open.name} with their class and stack, and undo their command`, async (t) => {
     const shop = await open(t);
-    const own = { name: 'CommandError', typeName: 'Late', message: 'no pears', item: 'pear', stack: /at Object.own/ };
+    const own = { name: 'CommandError', typeName: 'Late', message: 'no pears', item: 'pear', id: 7n, stack: /at Object.own/ };
     for (const expected of [own, SoldOut, CommandError]) await assert.rejects(shop.spoil('own'), expected);
     for (const how of ['range', 'stack', 'memory']) await assert.rejects(shop.spoil(how), RangeError);
     await assert.rejects(shop.spoil('disk'), { name: 'CommandError', code: 'ENOTDIR' });
@@ -181,6 +181,14 @@ test('a timer fires without a caller, and its exception is a warning', async (t)
   await eventually('the timer has fired', async () => (await shop.count('a')) === 1);
   assert.match((await warned)[0].message, /the timer of spoil has thrown .*no pears/);
   assert.equal(await shop.count('spoiled'), 0);
+});
+
+test('a timer gets a bigint and a constant as they are', async () => {
+  const KEY = Object.freeze({});
+  const members = new Members(new (class extends Shop { static constants = { KEY }; })());
+  await members.proxy.command(script(() => [5n, KEY].map((key) => context().callLater(0, 'addItem', key))));
+  await members.evaluate('');
+  assert.deepEqual(await Promise.all([5n, KEY, 5].map((key) => members.proxy.count(key))), [1, 1, 0]);
 });
 
 test('a context is of no use after its command', async () => {

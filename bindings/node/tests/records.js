@@ -19,6 +19,7 @@ class Members {
       propose: (data) => answer(this.propose(data)),
       query: (data) => answer(this.machines.at(-1).query(Buffer.from(data))),
     });
+    this.group = group;
     this.proxy = proxy(instances[0].constructor, group);
   }
 

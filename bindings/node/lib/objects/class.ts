@@ -1,7 +1,6 @@
 /** What a class declares in its static fields. */
 
 import { invalidArgument } from '../error';
-import { checkClass } from '../plain';
 
 /** A class that names its methods in static fields. Those of its base classes count too. */
 export interface MarkedClass<T = object> {
@@ -10,8 +9,13 @@ export interface MarkedClass<T = object> {
   readonly commands?: readonly string[];
   /** They change nothing. One member runs each, after all completed commands. */
   readonly queries?: readonly string[];
-  /** The classes whose instances may be stored, sent or thrown. They are known by their names. */
+  /**
+   * The classes whose instances may be stored, sent or thrown. They are known by their names, and
+   * are constructed without arguments to find their fields.
+   */
   readonly types?: readonly Function[];
+  /** Frozen objects that keep their identity, as in `{ Status }`. They are known by their paths. */
+  readonly constants?: object;
   /** Methods that each run once on an older state, by consecutive numbers. */
   readonly migrations?: Readonly<Record<number, string>>;
   /** Stores the object as one record. It may then share objects, but each call decodes it all. */
@@ -59,43 +63,4 @@ export function migrationsOf(type: MarkedClass<any>): [version: number, name: st
     throw invalidArgument('the numbers of `migrations` must be consecutive, and at least 1');
   }
   return versions.map((version) => [version, names[version]]);
-}
-
-/** @internal The only classes that a call, a result or a record can name. */
-export class Types {
-  readonly #prototypes = new Map<string, object>();
-  /** Those of `#prototypes` whose instances are no more than their properties. */
-  readonly #names = new Map<object, string>();
-
-  constructor(type: MarkedClass<any>) {
-    for (const listed of lineageOf(type).flatMap((base) => base.types ?? [])) {
-      try {
-        this.allow(listed);
-      } catch (error) {
-        throw invalidArgument(`in \`types\`: ${(error as Error).message}`);
-      }
-    }
-  }
-
-  /** Throws a TypeError if its instances are neither errors nor storable. */
-  allow(type: Function): void {
-    const { name, prototype } = type ?? {};
-    if (!name || !prototype) throw new TypeError('a class with a name is needed');
-    if ((this.#prototypes.get(name) ?? prototype) !== prototype) {
-      throw new TypeError(`two classes are called ${name}`);
-    }
-    if (!(prototype instanceof Error)) {
-      for (const base of lineageOf(type)) checkClass(base);
-      this.#names.set(prototype, name);
-    }
-    this.#prototypes.set(name, prototype);
-  }
-
-  nameOf(prototype: object): string | undefined {
-    return this.#names.get(prototype);
-  }
-
-  prototypeOf(name: string): object | undefined {
-    return this.#prototypes.get(name);
-  }
 }

@@ -1,8 +1,8 @@
 /** How the exception of a method reaches its caller. */
 
-import { toJson } from '../plain';
-import { lineageOf, type Types } from './class';
-import { define } from './record';
+import { lineageOf } from './class';
+import { toMessage } from './message';
+import { define, type Types } from './types';
 
 const MESSAGE_CHARACTERS_MAX = 4096;
 const DETAIL_CHARACTERS_MAX = 16_384;
@@ -13,8 +13,8 @@ const RESERVED = ['name', 'message', 'stack', 'typeName'];
 const commandErrors = new WeakSet<object>();
 
 /**
- * A command or a query has thrown, and has changed nothing. `typeName`, `message`, the other JSON
- * properties and the end of `stack` are those of its error.
+ * A command or a query has thrown, and has changed nothing. `typeName`, `message`, the other
+ * properties that can be sent, and the end of `stack` are those of its error.
  *
  * It is also an instance of that error's class, if that is built in or in `static types`.
  */
@@ -55,12 +55,13 @@ export function briefly(error: any): { type: string; message: string } {
 }
 
 /** @internal The result of a method that has thrown. */
-export function resultOf(error: any): string {
+export function resultOf(error: any, types: Types): string {
+  const write = (error: object) => JSON.stringify(toMessage({ error }, '', types));
   const fields = {};
   let room = DETAIL_CHARACTERS_MAX;
   for (const name of error instanceof Error ? Object.keys(error) : []) {
     try {
-      room -= toJson(error[name], name, 4).length;
+      room -= write({ fields: [error[name]] }).length;
       if (room > 0 && !RESERVED.includes(name)) define(fields, name, error[name]);
     } catch {
       // The caller gets the error without this property.
@@ -69,7 +70,7 @@ export function resultOf(error: any): string {
   const bases = lineageOf(error?.constructor).map((base) => String(base.name));
   const stack = typeof error?.stack === 'string' ? error.stack : '';
   const traceback = stack.slice(-DETAIL_CHARACTERS_MAX);
-  return toJson({ error: { ...briefly(error), traceback, bases: bases.reverse(), fields } }, '');
+  return write({ ...briefly(error), traceback, bases: bases.reverse(), fields });
 }
 
 /** @internal `error` is that of a result, from either language. */

@@ -9,12 +9,14 @@ import type { SnapshotReader, SnapshotWriter } from '../machine';
 import { IS_OBJECT } from '../machine-host';
 import { checkClass, save, textOf } from '../plain';
 import { Refusal } from '../results';
-import { lineageOf, type Types } from './class';
+import { lineageOf } from './class';
 import { NotYet, resultOf } from './errors';
 import { ClassMethods, CommandContext, type Call } from './methods';
 import { addon, type NativeObject, type Outcome } from './native';
 import { restoreOwn, saveOwn, SnapshotLayout } from './own-snapshot';
+import { UnreadableError } from './record';
 import { RecordLayout, type Layout } from './transaction';
+import type { Types } from './types';
 import { execute, restoreDefault } from './unconverted';
 
 /** A view of the state, which yields its snapshot. */
@@ -84,6 +86,7 @@ export class ObjectStateMachine {
       const [outcome, text] = Array.isArray(step[2])
         ? await this.#prepare(context, step[2], step[3] as number)
         : await this.#call(context, step[2], step[3] as boolean);
+      if (outcome === 'refused' && step[3] === true) warn(`a timer is postponed: ${text}`);
       native.endStep(outcome, text);
     }
     const [results, effect] = native.endBatch();
@@ -98,8 +101,9 @@ export class ObjectStateMachine {
       return '';
     };
     try {
-      if (!this.#native.hasBegun()) await this.#layout.store(await this.#object(), index);
-      return ['returned', await this.#layout.run(prepare, index)];
+      const purpose = this.#unconverted ? 'conversion' : 'command';
+      if (!this.#native.hasBegun()) await this.#layout.store(await this.#object(), purpose, index);
+      return ['returned', await this.#layout.run(prepare, 'migration', index)];
     } catch (error) {
       warn(`the state cannot be stored or migrated: ${describeCause(error)}`);
       return ['refused', `the state cannot be stored or migrated: ${describeBriefly(error)}`];
@@ -108,46 +112,47 @@ export class ObjectStateMachine {
 
   async #call(context: CommandContext, text: string, isTimer: boolean): Promise<Ended> {
     const call = this.#methods.read(text);
-    if (typeof call === 'string') {
-      if (isTimer) warn(`a timer is postponed: ${call}`);
-      return ['refused', call];
-    }
-    if (!call.mark.isCommand) return ['queried', await this.#ask(call, [])];
+    if (typeof call === 'string') return ['refused', call];
+    if (!call.mark.isCommand) return this.#ask(call, []);
     try {
       const command = (object: object) => this.#methods.invoke(object, call, context);
-      return ['returned', await this.#layout.run(command, Number(context.index))];
+      return ['returned', await this.#layout.run(command, 'command', Number(context.index))];
     } catch (error) {
+      if (error instanceof UnreadableError) return ['refused', error.message];
       if (error instanceof NotYet) return ['not yet', ''];
       if (isTimer) warn(`the timer of ${call.mark.name} has thrown ${describeCause(error)}`);
-      return ['raised', resultOf(error)];
+      return ['raised', resultOf(error, this.types)];
     }
   }
 
   async query(data: Uint8Array): Promise<string> {
     const step = this.#native.beginQuery(data);
     if (typeof step === 'string') return step;
-    const call = this.#methods.read(textOf(data));
-    let result;
-    if (typeof call === 'string') {
-      result = JSON.stringify({ refused: call });
-    } else if (call.mark.isCommand) {
-      result = JSON.stringify({ refused: `"${call.mark.name}" is not a query`, is_command: true });
-    } else {
-      result = await this.#ask(call, step);
+    const call = this.#methods.read(textOf(data), this.#unconverted !== undefined);
+    if (typeof call !== 'string' && call.mark.isCommand) {
+      const refused = `"${call.mark.name}" is not a query`;
+      return this.#native.endQuery(JSON.stringify({ refused, is_command: true }));
     }
-    return this.#native.endQuery(result);
+    const [outcome, text] =
+      typeof call === 'string' ? ['refused', call] : await this.#ask(call, step);
+    if (outcome !== 'refused') return this.#native.endQuery(text);
+    // The leader may have a newer class.
+    if (step) return this.#native.passQueryOn(text);
+    return this.#native.endQuery(JSON.stringify({ refused: text }));
   }
 
   /** Without `lacks`, the state has not begun. */
-  async #ask(call: Call, lacks: string[] | null): Promise<string> {
+  async #ask(call: Call, lacks: string[] | null): Promise<Ended> {
     const query = (object: object) => {
       if (lacks) this.#layout.initialise(object, lacks);
       return this.#methods.invoke(object, call);
     };
     try {
-      return lacks ? await this.#layout.run(query) : query(await this.#object());
+      if (!lacks) return ['queried', query(await this.#object())];
+      return ['queried', await this.#layout.run(query, 'query')];
     } catch (error) {
-      return resultOf(error);
+      if (error instanceof UnreadableError) return ['refused', error.message];
+      return ['queried', resultOf(error, this.types)];
     }
   }
 

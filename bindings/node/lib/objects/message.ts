@@ -1,16 +1,17 @@
 /**
  * Calls and results. They are JSON that any language can read, and their field `types` lists the
- * values that JavaScript revives: each with its path, its kind, and the name of its class.
+ * values that JavaScript revives: each with its path, its kind, and the name of its class or
+ * constant. An instance may have its deviations, too.
  *
  * @internal
  */
 
 import { DEPTH_MAX, fromText, MAKERS, plainKind, toJson, typeName } from '../plain';
-import type { Types } from './class';
-import { define, NOT_ALLOWED } from './record';
+import { NOT_ALLOWED } from './record';
+import { define, type Types } from './types';
 
 type Path = (string | number)[];
-type Revival = [path: Path, kind: string, name?: string];
+type Revival = [path: Path, kind: string, name?: string, deviations?: string[]];
 
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
 
@@ -31,19 +32,24 @@ export function toMessage(fields: object, label: string, types: Types): any {
     for (const key of Object.keys(copy)) copy[key] = child(copy[key], key);
     return copy;
   };
-  const revived = (json: unknown, ...kind: [string, string?]) => {
+  const revived = (json: unknown, ...kind: [string, string?, string[]?]) => {
     revivals.push([[...path], ...kind] as Revival);
     return json;
   };
   const convert = (value: any): unknown => {
     if (value === null || typeof value === 'boolean') return value;
     if (typeof value === 'number' && Math.abs(value) < 2 ** 53) return value;
-    if (['number', 'bigint'].includes(typeof value)) return rawJSON(toJson(value, where()));
+    if (typeof value === 'number') return rawJSON(toJson(value, where()));
+    if (typeof value === 'bigint') return revived(rawJSON(toJson(value, where())), 'bigint');
     if (value === undefined) {
       return typeof path.at(-1) === 'string' ? undefined : revived(null, 'undefined');
     }
     if (path.length >= DEPTH_MAX) throw new TypeError(`${label} is nested over ${DEPTH_MAX} deep`);
     const kind = plainKind(value);
+    const constant = types.pathOf(value);
+    if (constant !== undefined) {
+      return revived(kind === 'Array' ? list(value) : record({ ...value }), 'constant', constant);
+    }
     if (kind === 'Array') return list(value);
     if (kind === 'Object' || kind === 'Dictionary') return record({ ...value });
     if (kind === 'Set') return revived(list(value), kind);
@@ -56,13 +62,20 @@ export function toMessage(fields: object, label: string, types: Types): any {
     if (kind === 'Date') return revived(value.toJSON(), kind);
     if (kind !== undefined) return revived(Buffer.from(value).toString('base64'), kind);
     const name = types.nameOf(Object.getPrototypeOf(value));
-    if (name) return revived(record({ ...value }), 'Instance', name);
-    throw new TypeError(`${where()} is of type ${typeName(value)}, ${NOT_ALLOWED}`);
+    if (!name) throw new TypeError(`${where()} is of type ${typeName(value)}, ${NOT_ALLOWED}`);
+    const sent = Object.keys(value).filter((key) => value[key] !== undefined);
+    const deviations = types.deviationsOf(value, sent);
+    if (deviations.length === 0) return revived(record({ ...value }), 'Instance', name);
+    return revived(record({ ...value }), 'Instance', name, deviations);
   };
   const message = record({ ...fields });
   if (revivals.length > 0) message.types = revivals;
   return message;
 }
+
+/** Whether the commands of 1.0.0-rc.2 take this call. They get a small bigint as a number. */
+export const isPlain = (message: { types?: Revival[] }) =>
+  message.types?.every(([, kind]) => kind === 'bigint') ?? true;
 
 /** Returns undefined for anything but a JSON object within the limits. */
 export function parse(text: string): any {
@@ -88,12 +101,12 @@ function isExact(value: unknown, depth: number): boolean {
 }
 
 /**
- * Revives the values of a message, the inner ones first. An instance of a class that `types` lacks
- * stays a plain object, and the last such class is returned. Throws if `types` is malformed.
+ * Revives the values of a message, the inner ones first. A value that does not fit `types` stays
+ * as it has arrived, and the last such misfit is returned. Throws if the message is malformed.
  */
 export function revive(message: any, types: Types): string | undefined {
-  let unknown;
-  for (const [path, kind, name] of (message.types ?? []) as Revival[]) {
+  let misfit;
+  for (const [path, kind, name = '', deviations] of (message.types ?? []) as Revival[]) {
     let parent;
     let value = message;
     for (const key of path) {
@@ -103,18 +116,27 @@ export function revive(message: any, types: Types): string | undefined {
       value = value[key];
     }
     if (kind === 'Instance') {
-      const prototype = types.prototypeOf(name!);
-      if (prototype && types.nameOf(prototype)) Object.setPrototypeOf(value, prototype);
-      else unknown = name;
+      const prototype = types.prototypeOf(name);
+      if (prototype && types.nameOf(prototype)) {
+        Object.setPrototypeOf(value, prototype);
+        misfit = types.upgrade(value, types.changesOf(value, deviations)) ?? misfit;
+      } else {
+        misfit = `the class ${name.slice(0, 100)} is not in \`static types\``;
+      }
+    } else if (kind === 'constant') {
+      const constant = types.constantAt(name);
+      if (constant) define(parent, path.at(-1) as string, constant);
+      else misfit = `${name.slice(0, 100)} is not in \`static constants\``;
     } else {
       define(parent, path.at(-1) as string, valueOf(kind, value));
     }
   }
-  return unknown;
+  return misfit;
 }
 
 function valueOf(kind: string, json: any): unknown {
   if (kind === 'undefined') return undefined;
+  if (kind === 'bigint' && typeof json !== 'string') return BigInt(json);
   if (kind === 'Set') return new Set(json);
   if (kind === 'Map') return new Map(Array.isArray(json) ? json : Object.entries(json));
   if (['Date', 'Buffer', 'Uint8Array'].includes(kind)) return MAKERS[kind](json);

@@ -5,10 +5,11 @@
  */
 
 import { invalidArgument, kindOf } from '../error';
-import { keyOf, marksOf, migrationsOf, Types, type Mark } from './class';
+import { keyOf, marksOf, migrationsOf, type Mark } from './class';
 import { contextAs, currentContext, type Context, type Schedule } from './context';
-import { parse, revive, toMessage } from './message';
+import { isPlain, parse, revive, toMessage } from './message';
 import type { Draft } from './native';
+import { Types } from './types';
 
 export const NO_CALL = 'this is not a call of a replicated object, or exceeds its limits';
 const ARGUMENTS_MAX = 1024;
@@ -46,18 +47,19 @@ export class ClassMethods {
     this.types = new Types(instance.constructor);
     const marked = [...this.marks.values()].map((mark) => mark.name);
     for (const name of [...marked, ...this.migrations.map(([, name]) => name)]) {
-      const isPlain = instance[name]?.constructor.name === 'Function';
-      if (!isPlain) throw invalidArgument(`${name} must be a method: not async or a generator`);
+      const isMethod = instance[name]?.constructor.name === 'Function';
+      if (!isMethod) throw invalidArgument(`${name} must be a method: not async or a generator`);
       this.#functions.set(name, instance[name]);
     }
   }
 
   /** Returns the call, or why it is refused. */
-  read(text: string): Call | string {
+  read(text: string, isUnconverted = false): Call | string {
     const message = parse(text) ?? {};
     try {
-      const unknown = revive(message, this.types);
-      if (unknown) return `the class ${unknown.slice(0, 100)} is not in \`static types\``;
+      // A query must look for the numbers that the commands of such an object have got.
+      const misfit = isUnconverted && isPlain(message) ? undefined : revive(message, this.types);
+      if (misfit) return misfit;
     } catch {
       return NO_CALL;
     }

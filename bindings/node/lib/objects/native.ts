@@ -34,6 +34,7 @@ export interface NativeObject extends Draft {
   restore(loader: Loader): void;
   beginQuery(data: Uint8Array): string | string[] | null;
   endQuery(result: string): string;
+  passQueryOn(why: string): string;
   beginBatch(requests: readonly Uint8Array[], timeMs: number, index: number, term: number): void;
   nextStep(): Step | null;
   endStep(outcome: Outcome, text: string): void;

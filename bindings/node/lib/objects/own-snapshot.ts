@@ -8,6 +8,7 @@ import { Readable, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import type { SnapshotInfo } from '../machine';
 import type { Draft } from './native';
+import { UnreadableError, type Purpose } from './record';
 import { WHOLE, type Layout } from './transaction';
 
 const SNAPSHOT = 'snapshot';
@@ -61,14 +62,14 @@ export class SnapshotLayout implements Layout {
   /** Its properties are its own business. */
   initialise(): void {}
 
-  async run(work: (object: any) => string, index?: number): Promise<string> {
+  async run(work: (object: any) => string, purpose: Purpose): Promise<string> {
     const text = this.#draft.get(WHOLE, SNAPSHOT);
-    if (text === null) throw new TypeError('the state is records: remove saveSnapshot()');
+    if (text === null) throw new UnreadableError('the state is records: remove saveSnapshot()');
     const isCurrent = text === this.#held;
     this.#held = undefined;
     if (!isCurrent) await restoreOwn(this.#instance, Buffer.from(text, ENCODING));
     const result = work(this.#instance);
-    if (index !== undefined) await this.store(this.#instance);
+    if (purpose !== 'query') await this.store(this.#instance);
     return result;
   }
 }

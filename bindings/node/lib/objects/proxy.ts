@@ -8,10 +8,11 @@ import { invalidArgument, LibraftError } from '../error';
 import { Group } from '../group';
 import type { QueryWatch } from '../iterators';
 import { textOf } from '../plain';
-import { marksOf, Types, type Mark, type MarkedClass } from './class';
+import { marksOf, type Mark, type MarkedClass } from './class';
 import { errorOf } from './errors';
-import { parse, revive, toMessage } from './message';
+import { isPlain, parse, revive, toMessage } from './message';
 import { ClassMethods } from './methods';
+import { Types } from './types';
 
 /** A command or a query of a proxy. */
 export interface Method<Args extends unknown[], Value> {
@@ -84,7 +85,7 @@ function methodOf(target: Target, mark: Mark, given: MethodOptions): Method<any,
   const command = async (args: unknown[]) => {
     const call = encode(args);
     // Members below feature level 3 need the stamps. They would not revive, so they must refuse.
-    if (!call.types) Object.assign(call, { time_ms: Date.now(), seed: randomInt(2 ** 48 - 1) });
+    if (isPlain(call)) Object.assign(call, { time_ms: Date.now(), seed: randomInt(2 ** 48 - 1) });
     return valueOf(await propose(target, JSON.stringify(call), ofCommand), types);
   };
   const query = async (args: unknown[]) => {
@@ -143,7 +144,7 @@ async function propose({ via, ids }: Target, data: string, options: CallOptions)
   }
 }
 
-/** Returns the text of an answer, or the leader's if the member has asked for that. */
+/** Returns the text of an answer, or the leader's if the member asks for it and it answers. */
 async function confirm(
   { via, ids }: Target,
   data: string,
@@ -151,12 +152,11 @@ async function confirm(
   limits: () => CallOptions,
 ): Promise<string> {
   const text = textOf(answer.result);
-  const own = text.includes('"ask_leader"') ? parse(text) : undefined;
-  if (own?.ask_leader === undefined) return text;
+  if (!text.includes('"ask_leader"') || parse(text)?.ask_leader === undefined) return text;
   try {
     return textOf((await via.propose(...ids, data, limits())).result);
   } catch (error: any) {
-    if (own.refused || !['ENTRY_REFUSED', 'PERMISSION_DENIED'].includes(error.code)) throw error;
+    if (!['ENTRY_REFUSED', 'PERMISSION_DENIED'].includes(error.code)) throw error;
     return text.replace(ASK_LEADER, '{');
   }
 }
@@ -173,8 +173,8 @@ async function* valuesOf(target: Target, data: string, answers: QueryWatch, limi
 function valueOf(text: string, types: Types): unknown {
   const result = parse(text);
   if (!result) throw invalidArgument("the group's state machine is not a replicated object");
+  revive(result, types);
   if (result.error) throw errorOf(result.error, types);
   if (result.refused) throw new LibraftError('ENTRY_REFUSED', result.refused);
-  revive(result, types);
   return result.value;
 }

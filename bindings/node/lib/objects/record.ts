@@ -8,8 +8,8 @@
  * @internal
  */
 
-import { MAKERS, PLAIN_PROPERTY, plainKind, typeName } from '../plain';
-import type { Types } from './class';
+import { MAKERS, plainKind, typeName } from '../plain';
+import { define, isObject, type Types } from './types';
 
 /** `JSON.stringify` may recurse. */
 const JSON_DEPTH_MAX = 256;
@@ -24,7 +24,49 @@ type Lock = 'frozen' | 'sealed' | 'fixed';
 /** One object is in two records. */
 export class SharingError extends TypeError {}
 
-export const isObject = (value: unknown): value is object => Object(value) === value;
+/** This release of the class cannot read the state. Its call is refused, and has not failed. */
+export class UnreadableError extends TypeError {}
+
+/** The first two find the frozen objects in place, and so can only copy them. */
+export type Purpose = 'constructor' | 'conversion' | 'migration' | 'command' | 'query';
+
+/** What the decoding and the encoding of one call's records have in common. */
+export class Codec {
+  /** The objects that this call has frozen or decoded. The program may hold any other as well. */
+  readonly frozen = new Set<unknown>();
+  /** The fields of each instance that a migration has yet to see to. */
+  readonly unmigrated = new Map<object, string[]>();
+  #refusal: UnreadableError | undefined;
+
+  constructor(
+    readonly types: Types,
+    readonly purpose: Purpose,
+  ) {}
+
+  /** Throws an UnreadableError if a record was refused, whatever `call` has caught. */
+  run<T>(call: () => T): T {
+    // Nothing else tells a new immutable value from a constant of the program.
+    const { freeze } = Object;
+    Reflect.set(Object, 'freeze', (value: unknown) => {
+      if (!Object.isFrozen(value)) this.frozen.add(value);
+      return freeze(value);
+    });
+    try {
+      const result = call();
+      if (!this.#refusal) return result;
+    } catch (error) {
+      if (!this.#refusal) throw error;
+    } finally {
+      Reflect.set(Object, 'freeze', freeze);
+    }
+    throw this.#refusal;
+  }
+
+  refuse(why: string): never {
+    throw (this.#refusal = new UnreadableError(why));
+  }
+}
+
 export const isPrimitive = (value: unknown) => !isObject(value) && typeof value !== 'symbol';
 
 function tokenOf(value: unknown): unknown {
@@ -58,17 +100,15 @@ type Frame = { kind: string; contents: unknown[]; next: number };
 
 /** Encodes the records of one transaction, and finds the objects that two of them share. */
 export class Encoder {
-  /** Whether a frozen object is in two records, each of which then has a copy. */
-  hasCopied = false;
   readonly #root: object;
-  readonly #types: Pick<Types, 'nameOf'>;
+  readonly #codec: Codec;
   readonly #places = new Map<object, { record: { label: string }; number: number }>();
   readonly #byteArrays = new Map<ArrayBufferLike, Uint8Array[]>();
 
   /** `root` is the replicated object, to which any record may refer. */
-  constructor(root: object, types: Pick<Types, 'nameOf'>) {
+  constructor(root: object, codec: Codec) {
     this.#root = root;
-    this.#types = types;
+    this.#codec = codec;
   }
 
   /** For a container whose items are records. */
@@ -89,7 +129,7 @@ export class Encoder {
       let token;
       if (isPrimitive(item)) token = tokenOf(item);
       else if (item === this.#root) token = ['this'];
-      else token = this.#place(item, record, count);
+      else token = this.#constant(item) ?? this.#place(item, record, count);
       if (token === undefined) {
         const [opener, contents] = this.#open(item, fail);
         const [kind, , lock] = (token = opener);
@@ -111,20 +151,22 @@ export class Encoder {
     }
   }
 
+  #constant(object: object): unknown {
+    const path = this.#codec.types.pathOf(object);
+    return path === undefined ? undefined : ['constant', path];
+  }
+
   /** Returns the token of an object that this record has already. */
   #place(object: object, record: { label: string }, number: number): unknown {
     const place = this.#places.get(object);
     if (place?.record === record) return ['seen', place.number];
-    if (place) {
-      const hasSlots = [Map, Set, Date].some((type) => object instanceof type);
-      if (hasSlots || !Object.isFrozen(object)) throw shared(place.record.label, record.label);
-      this.hasCopied = true;
-    }
+    if (place) throw shared(place.record.label, record.label);
     this.#places.set(object, { record, number });
     return undefined;
   }
 
   #open(object: any, fail: (why: string) => Error): [[string, ...unknown[]], unknown[]] {
+    const { types, purpose, frozen, unmigrated } = this.#codec;
     let kind = plainKind(object);
     let detail: unknown;
     let contents: unknown[];
@@ -142,11 +184,13 @@ export class Encoder {
     } else {
       if (kind === undefined) {
         kind = 'Instance';
+        const prototype = Object.getPrototypeOf(object);
         try {
-          detail = this.#types.nameOf(Object.getPrototypeOf(object));
+          if (purpose === 'constructor') types.allow(prototype.constructor);
         } catch (error) {
           throw fail(` is of type ${typeName(object)}: ${(error as Error).message}`);
         }
+        detail = types.nameOf(prototype);
         if (!detail) throw fail(` is of type ${typeName(object)}, ${NOT_ALLOWED}`);
       }
       contents = propertiesOf(object, fail);
@@ -155,17 +199,27 @@ export class Encoder {
       if (kind === 'Set') contents = [...object];
       if (kind === 'Map') for (const [key, item] of object) contents.push(key, item);
     }
-    if (!Object.isExtensible(object)) return [[kind, detail, lockOf(object)], contents];
+    const lock = lockOf(object);
+    const isCopying = purpose === 'constructor' || purpose === 'conversion';
+    if (lock === 'frozen' && !isCopying && !frozen.has(object)) throw fail(NOT_LISTED);
+    if (kind === 'Instance') {
+      const deviations = types.changesOf(object, unmigrated.get(object));
+      if (deviations.length > 0) return [[kind, detail, lock, deviations], contents];
+    }
+    if (lock) return [[kind, detail, lock], contents];
     return [detail === undefined ? [kind] : [kind, detail], contents];
   }
 }
 
 export const NOT_ALLOWED = "which is neither plain data nor a class in the object's `static types`";
+const NOT_LISTED =
+  ' was frozen before this command, and `===` would not find it again: list it in the ' +
+  "object's `static constants`, as in `{ Status }`, or store a copy";
 
 function shared(one: string, other: string): Error {
   return new SharingError(
-    `${one} and ${other} hold the same mutable object, but are stored apart: copy it, keep its ` +
-      'key instead, or declare `static oneRecord = true`',
+    `${one} and ${other} hold the same object, but are stored apart: copy it, keep its key ` +
+      'instead, or declare `static oneRecord = true`',
   );
 }
 
@@ -175,7 +229,8 @@ function isList(array: unknown[]): boolean {
   return !array.includes(undefined) && Object.getOwnPropertySymbols(array).length === 0;
 }
 
-function lockOf(object: object): Lock {
+function lockOf(object: object): Lock | undefined {
+  if (Object.isExtensible(object)) return undefined;
   if (Object.isFrozen(object)) return 'frozen';
   return Object.isSealed(object) ? 'sealed' : 'fixed';
 }
@@ -187,10 +242,10 @@ function stepOf({ kind, contents, next }: Frame): string {
   return `[${isObject(key) ? '?' : String(key)}]`;
 }
 
-type Parent = { object: any; kind: string; lock?: Lock; key: unknown[] };
+type Parent = { object: any; kind: string; lock?: Lock; deviations?: string[]; key: unknown[] };
 
-/** Throws a TypeError if the record names a class that `types` lacks. */
-export function decode(text: string, root: object, types: Types): any {
+/** Throws an UnreadableError if the record does not fit the classes and constants of `codec`. */
+export function decode(text: string, root: object, codec: Codec): any {
   if (text[0] !== '#') return JSON.parse(text);
   const objects: object[] = [];
   const top: Parent = { object: [], kind: 'List', key: [] };
@@ -201,29 +256,41 @@ export function decode(text: string, root: object, types: Types): any {
       add(parent, token);
       continue;
     }
-    const [kind, detail, lock] = token;
+    const [kind, detail, lock, deviations] = token;
     if (kind === undefined) {
-      if (parent.lock) LOCKS[parent.lock](parent.object);
+      if (parent.kind === 'Instance') upgrade(parent, codec);
+      if (parent.lock) codec.frozen.add(LOCKS[parent.lock](parent.object));
       parents.pop();
     } else if (kind === 'undefined') add(parent, undefined);
     else if (kind === 'number') add(parent, Number(detail));
     else if (kind === 'bigint') add(parent, BigInt(detail));
     else if (kind === 'this') add(parent, root);
     else if (kind === 'seen') add(parent, objects[detail]);
-    else {
-      const object = make(kind, detail, types);
+    else if (kind === 'constant') {
+      const constant = codec.types.constantAt(detail);
+      add(parent, constant ?? codec.refuse(`the state holds ${detail}, which is no constant here`));
+    } else {
+      const object = make(kind, detail, codec);
       add(parent, object);
       objects.push(object);
-      parents.push({ object, kind, lock, key: [] });
+      parents.push({ object, kind, lock, deviations, key: [] });
     }
   }
   return top.object[0];
 }
 
-function make(kind: string, detail: any, types: Types): object {
+function upgrade({ object, deviations }: Parent, codec: Codec): void {
+  const changes = codec.types.changesOf(object, deviations);
+  const why = codec.types.upgrade(object, changes, codec.purpose === 'query');
+  if (!why) return;
+  if (codec.purpose !== 'migration') codec.refuse(why);
+  codec.unmigrated.set(object, changes);
+}
+
+function make(kind: string, detail: any, codec: Codec): object {
   if (kind !== 'Instance') return kind === 'List' ? [] : MAKERS[kind](detail);
-  const prototype = types.prototypeOf(detail);
-  if (!prototype) throw new TypeError(`the state holds a ${detail}, ${NOT_ALLOWED}`);
+  const prototype = codec.types.prototypeOf(detail);
+  if (!prototype) codec.refuse(`the state holds a ${detail}, ${NOT_ALLOWED}`);
   return Object.create(prototype);
 }
 
@@ -235,20 +302,14 @@ function add({ object, kind, key }: Parent, value: unknown): void {
   else define(object, key.pop() as string, value);
 }
 
-/** An assignment would call a setter of the prototype, such as `__proto__`. */
-export function define(object: any, key: string, value: unknown): void {
-  if (key in object) Object.defineProperty(object, key, { value, ...PLAIN_PROPERTY });
-  else object[key] = value;
-}
-
 /** All properties of an object as one record. */
-export function encodeWhole(object: object, types: Pick<Types, 'nameOf'>): string {
+export function encodeWhole(object: object, codec: Codec): string {
   const fields = Object.defineProperties({}, Object.getOwnPropertyDescriptors(object));
-  return new Encoder(object, types).encode(fields, 'this');
+  return new Encoder(object, codec).encode(fields, 'this');
 }
 
-export function decodeWhole(text: string, prototype: object, types: Types): any {
+export function decodeWhole(text: string, prototype: object, codec: Codec): any {
   const object = Object.create(prototype);
-  const fields = Object.getOwnPropertyDescriptors(decode(text, object, types));
+  const fields = Object.getOwnPropertyDescriptors(decode(text, object, codec));
   return Object.defineProperties(object, fields);
 }

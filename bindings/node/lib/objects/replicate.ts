@@ -7,9 +7,10 @@ import { invalidArgument } from '../error';
 import { nodeOptionNames } from '../generated/options';
 import { Node } from '../node';
 import type { StoreOptions } from '../store';
-import { marksOf, Types, type MarkedClass } from './class';
+import { marksOf, type MarkedClass } from './class';
 import { ObjectStateMachine } from './machine';
 import { proxyWith, type Methods } from './proxy';
+import { Types } from './types';
 
 /** A proxy that owns a node or a client. If a method is called `close`, use `await using`. */
 export type Replicated<T, Parts = {}> = Methods<T> &

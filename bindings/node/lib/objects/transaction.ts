@@ -10,10 +10,10 @@
 
 import type { Awaitable } from '../callback';
 import { plainKind } from '../plain';
-import type { Types } from './class';
 import type { Draft } from './native';
-import { decode, decodeWhole, define, Encoder, encodeWhole, isPrimitive } from './record';
-import { propertiesOf, SharingError } from './record';
+import { Codec, decode, decodeWhole, Encoder, encodeWhole, isPrimitive } from './record';
+import { propertiesOf, SharingError, type Purpose } from './record';
+import { define, type Types } from './types';
 import { collectionView, identityOf, objectView, Table, type Naming, type Source } from './views';
 
 /** Where the state of an object is between its methods. */
@@ -21,11 +21,11 @@ export interface Layout {
   /** An object as the constructor has left it. */
   create(): Awaitable<any>;
   /** Writes the first state. */
-  store(object: object, index: number): Awaitable<void>;
+  store(object: object, purpose: Purpose, index: number): Awaitable<void>;
   /** Gives properties their initial values, unless they have a value. */
   initialise(object: object, names: string[]): void;
-  /** Calls `work` with the stored object. Without an `index`, its changes are not stored. */
-  run(work: (object: any) => string, index?: number): Awaitable<string>;
+  /** Calls `work` with the stored object. The changes of a query are not stored. */
+  run(work: (object: any) => string, purpose: Purpose, index?: number): Awaitable<string>;
 }
 
 export const WHOLE = 'whole';
@@ -53,11 +53,9 @@ export class RecordLayout implements Layout {
     readonly types: Types,
     instance: any,
   ) {
-    const nameOf = (prototype: any) => {
-      if (!types.nameOf(prototype)) types.allow(prototype.constructor);
-      return types.nameOf(prototype);
-    };
-    this.#initial = encodeWhole(instance, { nameOf });
+    // The first pass allows the classes, and with them the constants that the second one names.
+    encodeWhole(instance, new Codec(types, 'constructor'));
+    this.#initial = encodeWhole(instance, new Codec(types, 'constructor'));
     this.prototype = Object.getPrototypeOf(instance);
     this.#isOneRecord = Boolean(instance.constructor.oneRecord);
     for (const [name, value] of Object.entries<any>(instance)) {
@@ -66,56 +64,62 @@ export class RecordLayout implements Layout {
   }
 
   create(): object {
-    return decodeWhole(this.#initial, this.prototype, this.types);
+    return decodeWhole(this.#initial, this.prototype, new Codec(this.types, 'constructor'));
   }
 
-  store(object: object, index: number): void {
+  store(object: object, purpose: Purpose, index: number): void {
+    const codec = new Codec(this.types, purpose);
     if (!this.#isOneRecord) {
       try {
-        return new Transaction(this, index).adopt(object);
+        return new Transaction(this, codec, index).adopt(object);
       } catch (error) {
         if (!(error instanceof SharingError)) throw error;
         const warning = `the object is one record, which is slow if it is large: ${error.message}`;
         process.emitWarning(warning, 'LibraftWarning');
       }
     }
-    this.draft.put(WHOLE, FIELDS, encodeWhole(object, this.types));
+    this.draft.put(WHOLE, FIELDS, encodeWhole(object, codec));
   }
 
   initialise(object: object, names: string[]): void {
     const lacking = names.filter((name) => !Object.hasOwn(object, name));
-    const initial = lacking.length > 0 && decode(this.#initial, object, this.types);
+    if (lacking.length === 0) return;
+    const initial = decode(this.#initial, object, new Codec(this.types, 'constructor'));
     for (const name of lacking) define(object, name, initial[name]);
   }
 
-  run(work: (object: any) => string, index?: number): string {
-    if (!this.#isOneRecord && this.draft.count(WHOLE) === 0) return this.#transact(work, index);
-    const object = decodeWhole(this.#whole(), this.prototype, this.types);
-    const result = work(object);
-    if (index !== undefined) this.draft.put(WHOLE, FIELDS, encodeWhole(object, this.types));
-    return result;
+  run(work: (object: any) => string, purpose: Purpose, index = 0): string {
+    const codec = new Codec(this.types, purpose);
+    return codec.run(() => {
+      const isWhole = this.#isOneRecord || this.draft.count(WHOLE) > 0;
+      if (!isWhole) return this.#transact(work, codec, index);
+      const object = decodeWhole(this.#whole(codec), this.prototype, codec);
+      const result = work(object);
+      if (purpose !== 'query') this.draft.put(WHOLE, FIELDS, encodeWhole(object, codec));
+      return result;
+    });
   }
 
-  #whole(): string {
+  #whole(codec: Codec): string {
     const text = this.draft.get(WHOLE, FIELDS);
     if (text !== null) return text;
     if (this.draft.count(WHOLE) > 0) {
-      throw new TypeError('saveSnapshot() has written the state, and this class lacks it');
+      codec.refuse('saveSnapshot() has written the state, and this class lacks it');
     }
     // The class has declared `oneRecord` since the state was stored.
     const join = (object: any) => {
-      const joined = encodeWhole(object, this.types);
+      const joined = encodeWhole(object, codec);
       for (const name of Object.keys(object)) delete object[name];
       return joined;
     };
-    return this.#transact(join, 0);
+    return this.#transact(join, codec, 0);
   }
 
-  #transact(work: (object: any) => string, index: number | undefined): string {
-    const transaction = new Transaction(this, index ?? 0);
+  #transact(work: (object: any) => string, codec: Codec, index: number): string {
+    const transaction = new Transaction(this, codec, index);
     try {
       const result = work(transaction.object);
-      if (index !== undefined) transaction.commit();
+      if (codec.purpose !== 'query') transaction.commit();
       return result;
     } finally {
       transaction.hasEnded = true;
@@ -155,14 +159,16 @@ class Transaction implements Source {
   readonly object: object;
   hasEnded = false;
   readonly #layout: RecordLayout;
+  readonly #codec: Codec;
   readonly #index: number;
   readonly #attributes = new Attributes(this, '');
   readonly #records: [table: string, identity: string, value: string][] = [];
   readonly #tables = new Map<string, [identity: string, value: string][]>();
   #identities = 0;
 
-  constructor(layout: RecordLayout, index: number) {
+  constructor(layout: RecordLayout, codec: Codec, index: number) {
     this.#layout = layout;
+    this.#codec = codec;
     this.#index = index;
     this.object = objectView(this.#attributes, layout.prototype, OF_OBJECT);
   }
@@ -173,7 +179,13 @@ class Transaction implements Source {
   }
 
   decode(text: string): unknown {
-    return decode(text, this.object, this.#layout.types);
+    return decode(text, this.object, this.#codec);
+  }
+
+  identityOf(key: unknown): string | undefined {
+    if (isPrimitive(key)) return identityOf(key);
+    const path = this.#codec.types.pathOf(key);
+    return path === undefined ? undefined : `#${JSON.stringify([['constant', path]])}`;
   }
 
   newIdentity(): string {
@@ -182,18 +194,17 @@ class Transaction implements Source {
 
   /** Stores a real object exactly, or throws before it has written anything. */
   adopt(object: object): void {
-    const encoder = new Encoder(object, this.#layout.types);
+    const encoder = new Encoder(object, this.#codec);
     const contents = propertiesOf(object, (why) => new TypeError(`this${why}`));
     for (let i = 0; i < contents.length; i += 2) {
       this.#encode(encoder, OF_OBJECT.identityOf(contents[i] as string), contents[i + 1]);
     }
-    if (encoder.hasCopied) throw new SharingError('two of its records hold one frozen object');
     this.#write();
   }
 
   commit(): void {
     const { objects, views, assigned } = this.#attributes;
-    const encoder = new Encoder(this.object, this.#layout.types);
+    const encoder = new Encoder(this.object, this.#codec);
     for (const name of assigned) this.#tables.set(`.${name}`, []);
     for (const [name, value] of objects) {
       const home = views.get(name);
@@ -223,9 +234,9 @@ class Transaction implements Source {
     propertiesOf(value, (why) => new TypeError(label + why));
     const records: [string, string][] = [];
     for (const [key, item] of isCollection ? value.entries() : Object.entries(value)) {
-      const identity = isPrimitive(key) ? identityOf(key) : this.newIdentity();
+      const identity = this.identityOf(key) ?? this.newIdentity();
       const held = kind === 'Set' ? null : item;
-      const stored = isPrimitive(key) ? held : [key, held];
+      const stored = identity[0] === '@' ? [key, held] : held;
       records.push([identity, encoder.encode(stored, `${label}[${identity}]`)]);
     }
     this.#records.push(['', name, kind!]);

@@ -16,6 +16,8 @@ export interface Source {
   /** Throws once the transaction has ended. */
   readonly draft: Draft;
   decode(text: string): unknown;
+  /** That of a key which is a primitive or a constant. It is the key's record, too. */
+  identityOf(key: unknown): string | undefined;
   /** An identity that no record has ever had. */
   newIdentity(): string;
 }
@@ -81,7 +83,7 @@ export class Table {
 /** As in a Map, -0 is the key 0. */
 export const identityOf = (key: unknown) => encodePrimitive(key === 0 ? 0 : key);
 
-/** The record of a key that is an object has a new identity, and `[key, value]` as its value. */
+/** A key without an identity gets a new one, and its record has `[key, value]` as its value. */
 class Items {
   /** An object is in one record only, so the program can hold no key that is not here. */
   readonly #identities = new Map<unknown, string>();
@@ -89,7 +91,7 @@ class Items {
   constructor(readonly table: Table) {}
 
   #find(key: unknown): string {
-    return isPrimitive(key) ? identityOf(key) : (this.#identities.get(key) ?? '');
+    return this.table.source.identityOf(key) ?? this.#identities.get(key) ?? '';
   }
 
   has(key: unknown): boolean {
@@ -98,11 +100,12 @@ class Items {
 
   get(key: unknown): unknown {
     const value = this.table.get(this.#find(key));
-    return isPrimitive(key) ? value : value?.[1];
+    return this.#identities.has(key) ? value?.[1] : value;
   }
 
   set(key: unknown, value: unknown): void {
-    if (isPrimitive(key)) return this.table.set(identityOf(key), value);
+    const identity = this.table.source.identityOf(key);
+    if (identity !== undefined) return this.table.set(identity, value);
     if (!this.#identities.has(key)) this.#identities.set(key, this.table.source.newIdentity());
     this.table.set(this.#find(key), [key, value]);
   }
