@@ -22,6 +22,9 @@ use crate::snapshot::{NativeReader, NativeWriter};
 const DEPTH_MAX: usize = 60;
 const READ_BYTES: usize = 1 << 20;
 
+/// The position, the identity and the key of a record.
+type PyPlace<'py> = (u64, Bound<'py, PyBytes>, Bound<'py, PyBytes>);
+/// The identity, the key and the value.
 type PyRecord<'py> = (Bound<'py, PyBytes>, Bound<'py, PyBytes>, Bound<'py, PyBytes>);
 
 #[pyclass(frozen, module = "libraft._libraft")]
@@ -175,14 +178,13 @@ impl NativeObject {
         self.on_draft(py, |draft| draft.count(table))
     }
 
-    /// The position, the identity and the key of the next record.
     fn next<'py>(
         &self,
         py: Python<'py>,
         table: &[u8],
         after: Option<u64>,
         reverse: bool,
-    ) -> PyResult<Option<(u64, Bound<'py, PyBytes>, Bound<'py, PyBytes>)>> {
+    ) -> PyResult<Option<PyPlace<'py>>> {
         let next = self.on_draft(py, |draft| {
             draft.next(table, after, reverse).map(|(position, record)| (position, record.clone()))
         })?;

@@ -55,7 +55,7 @@ impl Alarm {
         Some(self.0.time_ms.load(Ordering::SeqCst)).filter(|time_ms| *time_ms != NEVER)
     }
 
-    /// Call it before the group starts, and then only in callbacks: the replica reads it after each.
+    /// Call it before the group starts, or in a callback: the replica reads it after each.
     #[cfg(feature = "internals")]
     #[doc(hidden)]
     pub fn set_standing(&self, standing: Standing) {

@@ -31,7 +31,7 @@ pub fn allow_test_clock() {
     ALLOWS_TEST_CLOCK.store(true, Ordering::Relaxed);
 }
 
-/// What the class is to do next, on the draft. Each has the `index` and the `time_ms` of its context.
+/// What the class is to do next, on the draft. `index` and `time_ms` are its context.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
     /// Store the object if the state has not begun. Give the attributes that it `lacks` their

@@ -16,8 +16,8 @@ use super::state::{Change, Part, State};
 /// The query for the revision, with which a waiting command learns of a change.
 const REVISION_QUERY: &[u8] = b"revision";
 
-/// The state of one member. A binding calls it from the callbacks of a concurrent state machine that
-/// has `EVALUATES_FROM_LEVEL`, so from one thread at a time.
+/// The state of one member. A binding calls it from the callbacks of a concurrent state machine
+/// that has `EVALUATES_FROM_LEVEL`, so from one thread at a time.
 ///
 /// Below feature level 3, every member runs the commands on the object itself. The first leader
 /// above it stores that object, and the state has then *begun*.
