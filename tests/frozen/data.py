@@ -234,6 +234,19 @@ def check_second_level(folder):
             second.check()
 
 
+def check_new_chain(folder):
+    """No restore at feature level 3 runs the commands of an earlier level."""
+    program = Program(folder / "node")
+    with program.node as node:
+        program.bank.propose(1)
+        chains = set(folder.glob(f"archive/backups/{BANK}/*/*"))
+        node.group(BANK).backup(archive(folder)).result()
+        program.store.put("new", "chain")
+        node.group(STORE).backup(archive(folder)).result()
+        assert len(set(folder.glob(f"archive/backups/{BANK}/*/*")) - chains) == 1
+        assert len(list(folder.glob(f"archive/backups/{STORE}/*/*"))) == 2
+
+
 def check_state(program, items, payments):
     program.group.propose(b"new").result()
     assert program.list.items == [*items, b"new"]
@@ -266,6 +279,7 @@ def check():
         if path.parent.name != "1.0.0-rc.1":
             check_second_level(folder)
             check_sites(folder)
+            check_new_chain(folder)
     print(f"{2 * len(releases)} passed")
 
 

@@ -48,6 +48,16 @@ test('a rename is refused without a migration, which runs once', async () => {
   await assert.rejects(later.run(() => 1), /needs migration 1/);
 });
 
+for (const oneRecord of [false, true]) {
+  test(`another migration hides no rename, with oneRecord ${oneRecord}`, async () => {
+    const first = scripted(() => ({ paid: 0 }), { oneRecord });
+    await first.run((it) => it.paid++);
+    const statics = { oneRecord, migrations: { 1: 'other' } };
+    const renamed = await release(first, { revenue: 0 }, statics, { other() {} });
+    await assert.rejects(renamed.run(() => 1), { message: /`paid`.*`revenue`/ });
+  });
+}
+
 test('a migration that throws changes nothing', async () => {
   const first = scripted(() => ({ count: 0 }));
   await first.run((it) => it.count++);

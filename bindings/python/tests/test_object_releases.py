@@ -102,9 +102,54 @@ def test_a_migration_runs_once_and_bars_the_classes_that_lack_it():
     assert newer.restarted(later()).call("show") == {"value": {"ada": 50}}
 
 
-def test_a_migration_for_another_change_does_not_hide_a_rename():
+@pytest.mark.parametrize("one_record", [False, True])
+def test_a_migration_for_another_change_does_not_hide_a_rename(one_record):
+    older = charged(libraft.state(one_record=one_record)(type("Shop", (Shop,), {}))())
     other = type("Other", (Renamed,), {"step": libraft.migration(1)(lambda self: None)})
-    assert "`owed` and gained `debts`" in charged().restarted(other()).call("show")
+    assert "`owed` and gained `debts`" in older.restarted(other()).call("show")
+    assert older.restarted(Migrated()).call("show") == {"value": {"ada": 50}}
+
+
+def test_a_name_that_a_migration_has_deleted_may_return_and_a_new_object_is_not_migrated():
+    class Later(Migrated):
+        def __init__(self):
+            super().__init__()
+            self.owed = 7
+
+    migrated = charged().restarted(Migrated())
+    migrated.call("show")
+    assert value(migrated.restarted(Later()), "result = self.owed") == 7
+    assert Alone(Migrated()).restarted(Migrated()).call("show") == {"value": {}}
+
+
+def test_a_reader_stays_with_the_older_class_and_a_slow_timer_is_waited_for(tmp_path):
+    class Slow(Shop):
+        @libraft.command
+        def sweep(self):
+            time.sleep(0.5)
+            self.owed["swept"] = 1
+
+    classes = dict.fromkeys((1, 2, 3), Slow)
+    key = libraft.generate_cluster_key()
+
+    def start(node):
+        machine = libraft.ObjectStateMachine(classes[node.node_id]())
+        return node.start_group(1, machine, evaluate_timeout_ms=200)
+
+    options = {"cluster": "shop", "cluster_key": key, "clients_max": 2, "tick_ms": 20}
+    with Cluster(start, directory=tmp_path, **options) as cluster:
+        shop = libraft.proxy(Slow, cluster[1])
+        shop.run.options(timeout=60)("import libraft; libraft.context().call_later(0, self.sweep)")
+        assert next(owed for owed in shop.show.watch() if owed) == {"swept": 1}
+        addresses = list(cluster.node(1).initial_members.values())
+        reader_key = libraft.generate_client_key(key, "shop", "reader", "read", 3600)
+        for node_id in (1, 2):
+            classes[node_id] = Migrated
+            cluster.restart(node_id)
+            libraft.proxy(Migrated, cluster[node_id]).show()
+        for _ in range(5):
+            with libraft.connect(Shop, addresses, reader_key) as reader:
+                assert reader.show() == {"swept": 1}
 
 
 def test_a_call_that_meets_a_class_or_a_member_which_this_release_lacks_is_refused():

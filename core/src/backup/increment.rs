@@ -17,10 +17,11 @@ use super::{Archive, BackupManifest, BackupOrigin, Proceed};
 use crate::deliberate::{Bug, is_on};
 use crate::os::memory::Buffer;
 use crate::replica::AppliedLog;
+use crate::replica::Membership;
 use crate::snapshot::compression::compress;
 use crate::snapshot::{Block, Manifest, SnapshotPoint};
 use crate::types::error::{Code, Result};
-use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index, Term};
+use crate::types::ids::{FEATURE_LEVEL_EFFECTS, FEATURE_LEVEL_INCREMENTS, Index, Term};
 
 /// Limit on the entries of one increment, unless it has only one, and on its blocks.
 const INCREMENT_BYTES: usize = 8 << 20;
@@ -43,6 +44,8 @@ pub(crate) struct ChainTip {
     origin: BackupOrigin,
     /// The index of the chain's state.
     state_index: Index,
+    /// Whether the group had feature level 3 then.
+    has_effects_level: bool,
     /// The size of that state; `None` while it is being written.
     full_bytes: Option<u64>,
     /// Whether this member has written it.
@@ -64,6 +67,11 @@ pub(crate) enum Extension {
     NeedsState,
 }
 
+fn has_effects_level(point: &SnapshotPoint) -> bool {
+    let membership = Membership::from_bytes(&point.membership);
+    membership.is_ok_and(|membership| membership.feature_level >= FEATURE_LEVEL_EFFECTS)
+}
+
 impl ChainTip {
     /// The end of a chain whose full backup at `point` this member has begun to write.
     pub(super) fn begin(
@@ -76,6 +84,7 @@ impl ChainTip {
             chain,
             origin,
             state_index: point.index,
+            has_effects_level: has_effects_level(point),
             full_bytes: None,
             is_own_state: true,
             listed_count,
@@ -97,6 +106,7 @@ impl ChainTip {
             chain: state.path.chain,
             origin: state.origin.clone(),
             state_index: state.path.index,
+            has_effects_level: has_effects_level(&state.snapshot.point),
             full_bytes: Some(state.snapshot.stream_bytes),
             is_own_state: false,
             listed_count: listing.object_count(),
@@ -189,7 +199,10 @@ impl ChainTip {
         let is_trusted =
             self.state_index >= log.trusted_index_min || is_on(Bug::ContinueAChainAfterASkip);
         let is_trusted = is_trusted && (self.is_own_state || !log.have_states_differed);
-        if !is_trusted || self.chain.key_id != archive.key_id() {
+        // A restore must not run the earlier commands with a program that no longer expects them.
+        let has_risen =
+            !self.has_effects_level && log.membership.feature_level >= FEATURE_LEVEL_EFFECTS;
+        if !is_trusted || has_risen || self.chain.key_id != archive.key_id() {
             return Ok(Extension::NeedsState);
         }
         let objects = archive.objects(self.chain)?;

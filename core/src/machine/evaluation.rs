@@ -35,8 +35,7 @@ impl Batch {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Evaluation {
-    /// The results of the first requests, in order. The other requests come again. Only an
-    /// evaluation with an effect may answer none, as a step of a change that exceeds an entry.
+    /// The results of the first requests, in order; at least one. The other requests come again.
     pub results: Vec<EntryResult>,
     /// What those requests change, as `apply` gets it on every member. An empty effect changes
     /// nothing, and does not reach `apply`.

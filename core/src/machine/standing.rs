@@ -11,7 +11,8 @@ pub const EVALUATES_FROM_LEVEL: u64 = u64::MAX;
 /// How the class of a replicated object stands to its state. It counts once the group evaluates.
 ///
 /// A state machine that has a standing refuses only requests that it has not run. So such a
-/// refusal is a rejection, and uses up no idempotency key.
+/// refusal is a rejection, and uses up no idempotency key. It may also answer no request at all,
+/// if its effect is a part of a larger one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     /// Whether the member may lead.
@@ -29,7 +30,7 @@ pub enum ClassFit {
     /// It can.
     #[default]
     Fits,
-    /// It converts the state, which `evaluate_timeout_ms` does not limit.
+    /// It converts the state or runs a timer, which `evaluate_timeout_ms` does not limit.
     Converts,
     /// Likewise, but other classes then no longer fit. So any member whose class fits leads first.
     Migrates,

@@ -184,7 +184,9 @@ export class ObjectStateMachine {
 
   /** Until the state has begun, a member below feature level 3 may have to read the snapshot. */
   async prepareSnapshot(): Promise<ObjectSnapshot> {
-    if (this.#native.hasBegun()) return this.#native.snapshot();
+    // The older format has no version, so a new object would be migrated after a restore.
+    const isOlder = this.#unconverted || this.#methods.migrations.length === 0;
+    if (this.#native.hasBegun() || !isOlder) return this.#native.snapshot();
     try {
       if (this.#native.hasParts()) throw new Error('the object is being converted to records');
       const object = await this.#object();

@@ -78,7 +78,13 @@ export class RecordLayout implements Layout {
         process.emitWarning(warning, 'LibraftWarning');
       }
     }
+    this.#putWhole(object, codec);
+  }
+
+  #putWhole(object: object, codec: Codec): void {
     this.draft.put(WHOLE, FIELDS, encodeWhole(object, codec));
+    // The records without values tell which properties a migration has left.
+    this.draft.replace('', Object.keys(object).map((name) => [name, '']));
   }
 
   initialise(object: object, names: string[]): void {
@@ -95,7 +101,7 @@ export class RecordLayout implements Layout {
       if (!isWhole) return this.#transact(work, codec, index);
       const object = decodeWhole(this.#whole(codec), this.prototype, codec);
       const result = work(object);
-      if (purpose !== 'query') this.draft.put(WHOLE, FIELDS, encodeWhole(object, codec));
+      if (purpose !== 'query') this.#putWhole(object, codec);
       return result;
     });
   }

@@ -192,7 +192,16 @@ impl BatchRun {
         self.must_store_counters |= matches!(outcome, Outcome::Returned(_) | Outcome::Raised(_));
         match (running, outcome) {
             (Running::Preparation(..), Outcome::Refused(why)) => self.refusal = Some(why),
-            (Running::Preparation(class, _), _) => self.draft.change(Change::Class(class)),
+            (Running::Preparation(mut stored, _), _) => {
+                let state = &self.draft.state;
+                if state.class.as_ref().is_some_and(|it| it.class.version < stored.class.version) {
+                    // A later class may bring back a name that a migration has deleted.
+                    let StoredClass { class, initialised } = &mut stored;
+                    initialised
+                        .retain(|it| class.attributes.contains(it) || state.has_attribute(it));
+                }
+                self.draft.change(Change::Class(stored));
+            }
             (Running::Timer { number, call }, Outcome::Refused(_) | Outcome::NotYet) => {
                 let time_ms = self.time_ms().saturating_add(POSTPONEMENT_MS);
                 self.draft.change(Change::Schedule { number, time_ms, call });

@@ -34,6 +34,7 @@ pub struct ObjectMachine {
     /// Why this class has failed to prepare the state.
     failure: Option<String>,
     refused_timer: Option<(u64, Arc<str>)>,
+    is_in_timer: bool,
     converted_index: u64,
     work: Work,
 }
@@ -77,6 +78,7 @@ impl ObjectMachine {
             outgoing: None,
             failure: None,
             refused_timer: None,
+            is_in_timer: false,
             converted_index: 0,
             work: Work::Part,
         };
@@ -124,6 +126,7 @@ impl ObjectMachine {
     fn tell_replica(&self) {
         let fit = match &self.failure {
             Some(why) => ClassFit::Differs(why.as_str().into()),
+            None if self.is_in_timer => ClassFit::Converts,
             None => self.fit(),
         };
         let offset_ms = self.state.counters.clock_offset_ms;
@@ -303,7 +306,13 @@ impl ObjectMachine {
     /// `None` at the end of the batch. Otherwise pass its outcome to [`Self::end_step`].
     pub fn next_step(&mut self) -> Option<Step> {
         let Work::Batch(run) = &mut self.work else { return None };
-        run.next_step()
+        let step = run.next_step();
+        // No caller would give up on a slow timer, so it would time out on each leader in turn.
+        let is_in_timer = matches!(step, Some(Step::Call { is_timer: true, .. }));
+        if std::mem::replace(&mut self.is_in_timer, is_in_timer) != is_in_timer {
+            self.tell_replica();
+        }
+        step
     }
 
     /// Ends the step that has begun.

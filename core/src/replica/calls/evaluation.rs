@@ -259,10 +259,11 @@ impl<C> CallHandler<'_, C> {
     fn check(&self, result: Result<Evaluation>, offered: usize) -> Result<Evaluation> {
         let evaluation = result?;
         let count = evaluation.results.len();
-        if count > offered || count == 0 && evaluation.effect.is_empty() {
+        let is_part = self.cx.class_fit.is_some() && !evaluation.effect.is_empty();
+        if count > offered || count == 0 && !is_part {
             let message = format!(
                 "`evaluate` returned {count} results for {offered} requests; it must answer at \
-                 least the first, or have an effect"
+                 least the first"
             );
             return Err(Error::rejected(Code::EvaluateFailed, message));
         }

@@ -30,7 +30,8 @@ impl<C> Diagnosis<'_, C> {
             || self.cx.is_witness()
             || self.is_out_of_service()
             || self.class_difference().is_some()
-            || self.calls.evaluator().hangs(self.cx)
+            // A transfer would keep the rejection of its batch out of the log.
+            || self.calls.evaluator().hangs(self.cx) && !self.calls.evaluator().has_batch()
             || self.machine.loss().is_some()
             || self.machine.comparisons().is_outvoted(self.cx.raft_id())
             || self.cx.outbox.space().refuses_since.is_some_and(lasts)

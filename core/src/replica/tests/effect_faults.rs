@@ -11,7 +11,7 @@ use crate::machine::MachineKind;
 use crate::options::GroupOptions;
 use crate::replica::*;
 use crate::types::charter::{Charter, Site};
-use crate::types::error::Outcome;
+use crate::types::error::{Code, Outcome};
 use crate::types::ids::{Index, NodeId};
 
 const ALL: &[NodeId] = &[1, 2, 3];
@@ -97,6 +97,21 @@ fn a_request_of_a_caller_that_hangs_costs_one_member() {
     ask(&mut world, 2, "bad", None);
     let hit = run_with_bad_request(&mut world, 400, |it| it == "bad", BTreeSet::new());
     assert_eq!(hit.len(), 1, "{hit:?}");
+}
+
+#[test]
+fn a_leader_rejects_a_slow_batch_before_it_hands_over() {
+    let mut world = evaluating(MachineKind::InMemory);
+    world.run(&[ALL], 3);
+    let call = ask(&mut world, 1, "slow", None);
+    let replica = world.node_mut(1).replica.as_mut().unwrap();
+    for _ in 0..100 {
+        replica.step(ReplicaEvent::EvaluationObserved);
+    }
+    // No drain lies between the last of those and the tick.
+    world.tick(1);
+    world.run(&[ALL], 40);
+    assert_eq!(world.code(call), (Code::EvaluateFailed, Outcome::Rejected));
 }
 
 #[test]

@@ -15,6 +15,7 @@ use super::waiting_queries::{WaiterKey, WaitingQueries};
 use super::{DoneCallback, GroupKey};
 use crate::diagnostics::counters::GroupMetrics;
 use crate::diagnostics::overview::GroupOverview;
+use crate::machine::standing::ClassFit;
 use crate::machine::{Alarm, CallIdentity, MachineKind, ThreadPool};
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
@@ -462,10 +463,13 @@ impl GroupHandle {
         let has_state = condition.as_ref().is_some_and(|it| !it.is_restoring && !it.has_lost_state);
         let serves =
             status.leader.is_some() && status.failure.is_none() && status.applied_index > 0;
+        // It could only pass a query on, which a reader may not do.
+        let awaits_migration =
+            || self.alarm.standing().is_some_and(|it| it.fit == ClassFit::Migrates);
         let fitness =
             if !has_state || !serves || self.options.witness || self.remote_writes.are_refused() {
                 ClientFitness::Unfit
-            } else if self.stuck_query().is_some() {
+            } else if self.stuck_query().is_some() || awaits_migration() {
                 ClientFitness::Impaired
             } else if problems.problems().iter().all(Problem::is_warning) {
                 ClientFitness::Ready

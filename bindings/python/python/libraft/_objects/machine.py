@@ -194,7 +194,9 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
         records, layout = self._records, self._layout
         if records.is_unconverted() and records.has_parts():
             raise RuntimeError("the object is being converted to records")
-        if not records.has_begun() and not records.has_parts():
+        # The older format has no version, so a new object would be migrated after a restore.
+        is_older = records.is_unconverted() or not self._migrations
+        if is_older and not records.has_begun() and not records.has_parts():
             # A new object may hold what only records can.
             with contextlib.suppress(*() if records.is_unconverted() else [TypeError]):
                 instance = self._object()

@@ -146,6 +146,8 @@ class Transaction:
         """Returns the object."""
         layout = self._layout
         if (whole := self._records.get(ATTRIBUTES, _WHOLE)) is None:
+            if layout.has_callbacks:
+                self._codec.refuse("`save_snapshot` has not written the state, so cannot read it")
             self.object = object.__new__(layout.lazy_class)
             layout.lazy_class._libraft_set_values(self.object, self.values)
             return self.object
@@ -211,7 +213,7 @@ class Transaction:
         """Writes what the command has left. Raises TypeError if that cannot be stored."""
         if self._is_whole:
             self._write_whole(self.object)
-        elif self._layout.is_whole and not self._layout.has_callbacks:
+        elif self._layout.is_whole:
             self._write_whole(plain_object(type(self._layout.instance), self.load_all()))
         else:
             self._write_attributes()
@@ -233,7 +235,10 @@ class Transaction:
             data = self._codec.encode(instance, lambda: type(instance).__name__)
         for name in self._views:
             self._records.replace(table_of(name), [])
-        self._records.replace(ATTRIBUTES, [(_WHOLE, b"", data)])
+        # The records without values tell which attributes a migration has left.
+        names = [] if self._layout.has_callbacks else vars(instance)
+        empty = [(_identity(name), b"", b"") for name in names]
+        self._records.replace(ATTRIBUTES, [(_WHOLE, b"", data), *empty])
 
     def _write_attributes(self) -> None:
         # All is encoded first: one attribute may hold the view of another.

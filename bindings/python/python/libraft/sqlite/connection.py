@@ -57,6 +57,8 @@ class Connection(sqlite3.Connection):
             isolation_level=None,
             check_same_thread=False,
         )
+        self.unjournaled_function = ""
+        """The last function of the program whose value may differ between members."""
         self._is_writer = mode == "rw"
         self._is_lent = self._is_restricted = self._is_configuring = False
         self._borrower = 0
@@ -357,6 +359,8 @@ class Connection(sqlite3.Connection):
 
         def call(function: Any, *arguments: object) -> Any:
             if self.journal is None:
+                if not is_deterministic:
+                    self.unjournaled_function = name
                 return function(*arguments)
             return self.journal.call(function, arguments, name if is_deterministic else "")
 

@@ -435,6 +435,9 @@ class DatabaseFile:
                 raise RuntimeError("`configure` must not leave a transaction open")
             if is_writer:
                 _check_pragmas(connection)
+            # After `configure`, whose `PRAGMA temp_store` would drop the temporary tables.
+            if is_writer and self._functions.are_for_effects:
+                integrity.prepare_deferred_check(connection)
         except BaseException:
             self._disconnect(connection)
             raise
@@ -451,8 +454,6 @@ class DatabaseFile:
         writer.virtual_tables = {name.lower() for (name,) in rows}
         may_defer = writer.own("SELECT 1 FROM sqlite_master WHERE instr(lower(sql), 'deferred')")
         writer.has_work_at_commit = bool(rows or may_defer)
-        if self._functions.are_for_effects:
-            integrity.prepare_deferred_check(writer)
 
     def _disconnect_all(self, readers: list[Connection]) -> None:
         """The writer is last, because it then checkpoints the WAL and deletes it."""

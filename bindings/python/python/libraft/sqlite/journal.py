@@ -29,6 +29,9 @@ _READS = re.compile(
 )
 
 
+_HELD_BY_A_READ = (sqlite3.SQLITE_LOCKED, sqlite3.SQLITE_BUSY)
+
+
 class Journal:
     """Records statements, or supplies the values of the one that is replayed."""
 
@@ -62,7 +65,7 @@ class Journal:
         statement, self.running = self.running, None
         code = sqlite3.SQLITE_OK if error is None else getattr(error, "sqlite_errorcode", None)
         # These have had no effect. An open read causes the last two, and a replay has none.
-        if statement and code not in (None, sqlite3.SQLITE_LOCKED, sqlite3.SQLITE_BUSY):
+        if statement and code is not None and code & 0xFF not in _HELD_BY_A_READ:
             self.statements.append([*statement, changes, error is not None])
             self._previous_text = self.text
 

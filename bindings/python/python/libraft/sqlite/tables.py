@@ -108,8 +108,14 @@ class Tables:
             self._writer.own(f"CREATE TABLE {table}")
         self._writer.own("INSERT INTO libraft_state VALUES (?, ?, 0)", _VERSION, _hash_text(schema))
         self.set_applied(Applied())
+        self._writer.unjournaled_function = ""
         with self._writer.lent():
             self._writer.executescript(schema)
+        if name := self._writer.unjournaled_function:
+            raise RuntimeError(
+                f"every member runs `schema`, which calls {name}(): declare that function "
+                "deterministic, or insert those rows with a command"
+            )
         if self._writer.local_error is not None:
             raise self._writer.local_error
         self._check_schema()
