@@ -332,3 +332,29 @@ test('an old snapshot keeps aliases, and what a newer constructor adds', async (
   fill(expected);
   for (const check of [newer.ask, newer.run]) await check((it) => assert.deepEqual({ ...it }, expected));
 });
+
+test('a new field that the constructor makes from its arguments needs a migration', async () => {
+  const first = scripted(() => ({ user: null }), { types: [class User { constructor(name) { this.name = name; } }] });
+  const [{ User: Plain }, { User: Derived }] = [
+    { User: class User { constructor(name) { this.name = name; this.tags = []; } } },
+    { User: class User { constructor(name) { this.name = name; this.isAda = name === 'Ada'; } } },
+  ];
+  await first.run((it) => void (it.user = new it.constructor.types[0]('Ada')));
+  const next = (User) => release(first, { user: null }, { types: [User] });
+  assert.deepEqual(await (await next(Plain)).run((it) => ({ ...it.user })), { name: 'Ada', tags: [] });
+  await assert.rejects((await next(Derived)).run((it) => it.user.isAda), /lacks the field `isAda`/);
+});
+
+test('a field that reads the context hides no rename', async () => {
+  const next = await withAccount(false);
+  const renamed = await next(() => ({ at: context().timeMs, cents: 0 }));
+  await assert.rejects(renamed.run((it) => it.account.cents), /lost the field `balance`/);
+});
+
+test('a constant has one name, and a constructor may make frozen values', async () => {
+  const Status = { OPEN: Object.freeze({}) };
+  assert.throws(() => scripted(() => ({}), { constants: { Status, DEFAULT: Status.OPEN } }), /same constant/);
+  class Money { constructor() { Object.freeze(this); } }
+  const state = scripted(() => ({ total: new Money(), items: Object.freeze([]) }));
+  assert.equal(await state.run((it) => it.items.length), 0);
+});

@@ -126,7 +126,12 @@ def test_values_arrive_as_their_hints_say_or_not_at_all(tmp_path):
             echo.echo0("sell")
 
 
+class Removal(pydantic.BaseModel):
+    kind: Literal["removal"] = "removal"
+
+
 class Patch(pydantic.BaseModel):
+    kind: Literal["patch"] = "patch"
     id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
     name: str | None = None
     email: str | None = None
@@ -136,8 +141,8 @@ class Patch(pydantic.BaseModel):
 def test_a_method_sees_which_fields_of_a_model_its_caller_has_set(tmp_path):
     class Users:
         @libraft.command
-        def patch(self, patch: Patch) -> tuple[list[set[str]], Patch]:
-            return [one.model_fields_set - {"id"} for one in (patch, *patch.parts)], patch
+        def patch(self, patch: Removal | Patch) -> tuple[list[set[str]], Patch]:
+            return [one.model_fields_set for one in (patch, *patch.parts)], patch
 
     patch = Patch(name=None, parts=[Patch(email="a")])
     with replicate(Users(), tmp_path) as users:

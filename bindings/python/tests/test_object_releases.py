@@ -216,11 +216,17 @@ def test_a_field_may_be_added_or_unknown_but_not_renamed(make):
     shop = Alone(shop_with(make(a=1, b=2)))
     value(shop, "self.owed['x'] = self.Job(b=7)")
     shop = shop.restarted(shop_with(make(a=1)))
-    value(shop, "self.owed['x'].a = 4")
-    value(shop, "import copy; self.owed['x'] = copy.replace(self.owed['x'], a=5)")
+    value(shop, "self.owed['x'].a = 5")
+    copied = "import copy; self.owed['y'] = [copy.replace(self.owed.pop('x'))]"
+    assert "would lose `b`" in shop.call("run", copied)
+    other = shop.restarted(shop_with(make(a=1)))
+    value(other, "self.owed.pop('x'); self.owed['x'] = self.Job(a=9)")
+    assert value(other.restarted(shop_with(make(a=1, b=2))), "result = self.owed['x'].b") == 2
     shop = shop.restarted(shop_with(make(a=1, b=2, c=3)))
     assert value(shop, "job = self.owed['x']; result = job.a, job.b, job.c") == [5, 7, 3]
-    renamed = shop.restarted(shop_with(make(a=1, b=2, d=0)))
+    renamed_job = make(a=1, b=2, d=0)
+    renamed_job.c = property(lambda job: job.d)
+    renamed = shop.restarted(shop_with(renamed_job))
     assert "`c` and gained `d`" in renamed.call("run", "self.owed['x']")
 
     reads = libraft.migration(1)(lambda self: list(self.owed.values()))
@@ -262,7 +268,7 @@ def test_keys_whose_equality_a_release_has_changed_need_a_migration():
         kind = base("Kind", {"ONE": "one"}, module=__name__)
         return libraft.state(types=[kind])(type("Shop", (Shop,), {"Kind": kind, **members}))()
 
-    shop, read = Alone(shop_with(enum.Enum)), "result = self.owed.get(self.Kind.ONE)"
+    shop, read = Alone(shop_with(enum.Enum)), "result = self.owed.get('one')"
     value(shop, "self.owed[self.Kind.ONE] = 5")
     assert "another definition" in shop.restarted(shop_with(enum.StrEnum)).call("run", read)
     step = libraft.migration(1)(lambda self: setattr(self, "owed", self.owed.copy()))

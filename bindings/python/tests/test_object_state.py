@@ -287,8 +287,12 @@ def test_classes_of_one_name_in_two_classes_stay_apart():
 
 
 def test_a_mutable_value_of_the_class_is_refused_unless_it_is_a_constant_or_a_tool():
-    with pytest.raises(libraft.ArgumentTypeError, match="belongs to the class"):
-        Alone(type("Wrong", (Thing,), {"stats": Item([])})())
+    for value in (Item([]), iter(range(9)), collections.defaultdict(lambda: 0), Point([])):
+        with pytest.raises(libraft.ArgumentTypeError, match="belongs to the class"):
+            Alone(type("Wrong", (Thing,), {"allStats": value})())
+    careless = type("Careless", (), {"items": [], "__module__": __name__})
+    with pytest.raises(TypeError, match="belongs to the class"):
+        Codec(Classes(Thing, [careless])).encode(careless(), str)
     Alone(type("Right", (Thing,), {"STATS": Item([]), "tool": Tree(os.getpid)})())
 
 
@@ -316,8 +320,9 @@ def test_a_query_changes_nothing_and_a_view_ends_with_its_command():
         assert "value" in thing.query("read", "self.two['a'].append(2); self.count = 9")
         assert "value" in thing.call("read", "self.two.clear()")
         assert thing.query("state")["value"] == before
-    run(thing, "Stranger.kept = self.two")
-    assert "after its command had ended" in run(thing, "Stranger.kept[1] = 2")
+    run(thing, "Tree.kept = self.two")
+    assert "after its command had ended" in run(thing, "Tree.kept[1] = 2")
+    del Tree.kept
 
 
 def test_an_effect_holds_only_what_has_changed():

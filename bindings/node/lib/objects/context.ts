@@ -39,11 +39,12 @@ export function context(): Context {
 
 /** @internal Runs a method. A query has no context. */
 export function contextAs<T>(context: Context | undefined, method: () => T): T {
+  const outer = current;
   current = context;
   try {
     return method();
   } finally {
-    current = undefined;
+    current = outer;
   }
 }
 

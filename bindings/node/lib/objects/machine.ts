@@ -101,7 +101,7 @@ export class ObjectStateMachine {
       return '';
     };
     try {
-      const purpose = this.#unconverted ? 'conversion' : 'command';
+      const purpose = this.#unconverted ? 'conversion' : 'migration';
       if (!this.#native.hasBegun()) await this.#layout.store(await this.#object(), purpose, index);
       return ['returned', await this.#layout.run(prepare, 'migration', index)];
     } catch (error) {

@@ -201,7 +201,10 @@ export class Encoder {
     }
     const lock = lockOf(object);
     const isCopying = purpose === 'constructor' || purpose === 'conversion';
-    if (lock === 'frozen' && !isCopying && !frozen.has(object)) throw fail(NOT_LISTED);
+    // A constructor starts with such values, and no program compares them by identity.
+    const isValue = kind === 'Instance' || (kind === 'List' && contents.length === 0);
+    const mayCopy = isCopying || (purpose === 'migration' && isValue);
+    if (lock === 'frozen' && !mayCopy && !frozen.has(object)) throw fail(NOT_LISTED);
     if (kind === 'Instance') {
       const deviations = types.changesOf(object, unmigrated.get(object));
       if (deviations.length > 0) return [[kind, detail, lock, deviations], contents];

@@ -11,6 +11,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { invalidArgument } from '../error';
 import { checkClass, PLAIN_PROPERTY } from '../plain';
 import { lineageOf, type MarkedClass } from './class';
+import { type Context, contextAs, currentContext } from './context';
+
+/** For a field such as `at = context().timeMs`. Its default then varies. */
+const TRIAL = { get timeMs() { return Date.now(); }, index: 0n, random: Math.random } as Context;
 
 type Fields = Record<string, unknown>;
 
@@ -46,7 +50,7 @@ export class Types {
       const members = Object.entries(type).filter(([, value]) => value instanceof type);
       this.#addConstants(members.map(([key, value]) => [`${name}.${key}`, value]));
       try {
-        this.#samples.set(prototype, Reflect.construct(type, []));
+        this.#samples.set(prototype, contextAs(TRIAL, () => Reflect.construct(type, [])));
       } catch {
         // Its fields stay unknown.
       }
@@ -54,10 +58,16 @@ export class Types {
     this.#prototypes.set(name, prototype);
   }
 
-  /** The shortest path counts. None leads into an array, whose order a release may change. */
+  /** No path leads into an array, whose order a release may change. */
   #addConstants(queue: [path: string, value: unknown][]): void {
     for (const [path, value] of queue) {
-      if (!isObject(value) || this.#paths.has(value)) continue;
+      if (!isObject(value)) continue;
+      const other = this.#paths.get(value);
+      if (other !== undefined && other !== path && Object.isFrozen(value)) {
+        // A release that changes the alias would change what is stored under it.
+        throw new TypeError(`${other} and ${path} are the same constant: keep only one`);
+      }
+      if (other !== undefined) continue;
       if (this.#constants.has(path)) throw new TypeError(`two constants are called ${path}`);
       this.#constants.set(path, value);
       this.#paths.set(value, path);
@@ -110,7 +120,11 @@ export class Types {
       return `${type} has lost the field ${names}, which looks like a rename: declare a migration`;
     }
     const sample = this.#samples.get(prototype)!;
-    const fresh: Fields = new prototype.constructor();
+    const fresh: Fields = contextAs(currentContext() ?? TRIAL, () => new prototype.constructor());
+    const derived = gained.find((name) => dependsOnArguments(prototype.constructor, name));
+    if (derived) {
+      return `a stored ${type} lacks the field \`${derived}\`: declare a migration that sets it`;
+    }
     for (const name of gained) {
       const lacks = `a stored ${type} lacks the field \`${name}\`, whose default`;
       if (Number.isNaN(fresh[name])) return `${lacks} is NaN: declare a migration that sets it`;
@@ -122,6 +136,26 @@ export class Types {
     for (const name of gained) define(instance, name, fresh[name]);
     return undefined;
   }
+}
+
+/** Whether a constructor with parameters assigns this field anything but a literal. */
+function dependsOnArguments(type: Function, name: string): boolean {
+  const literal = String.raw`\s*(-?[\d.]+n?|true|false|null|''|""|\[\]|\{\}|new \w+\(\))\s*[;}\n]`;
+  const assigns = new RegExp(String.raw`this\.${RegExp.escape(name)}\s*=(?!=|${literal})`);
+  return lineageOf(type).some((base) => {
+    const source = /constructor\(\s*[^\s)].*/s.exec(`${base}`)?.[0];
+    return source && assigns.test(bodyOf(source));
+  });
+}
+
+/** The text up to the brace that ends a function's body. */
+function bodyOf(source: string): string {
+  let depth = 0;
+  for (const { 0: mark, index } of source.matchAll(/[(){}]/g)) {
+    depth += '({'.includes(mark) ? 1 : -1;
+    if (depth === 0 && mark === '}') return source.slice(0, index + 1);
+  }
+  return source;
 }
 
 /** An assignment would call a setter of the prototype, such as `__proto__`. */

@@ -70,6 +70,9 @@ fn the_log_of_a_state_on_disk_keeps_no_command_once_the_level_has_risen() {
     let call = ask(&mut world, 2, "a", None);
     world.run(&[ALL], 5);
     let index = world.outcome(call).as_ref().unwrap().index;
+    for node_id in ALL {
+        world.sync_machine(*node_id);
+    }
     assert!(world.status(1).first_index <= index);
     world.crash(3);
     world.node_mut(3).options.feature_level = 3;

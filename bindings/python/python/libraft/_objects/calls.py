@@ -10,22 +10,22 @@ import collections.abc
 import dataclasses
 import datetime
 import enum
-import functools
 import importlib
 import json
 import pathlib
 import typing
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import Any
 
 from libraft._libraft import is_plain_json
 from libraft._objects import hints
+from libraft._objects.fields import fields_of
 from libraft._objects.marks import Mark
-from libraft._objects.values import fields_of
 
 _DEPTH_MAX = 62
+_UNSET = "__unset__"
 _INTEGER_END = 10**600
 _COLLECTIONS: dict[Any, type] = {
     **dict.fromkeys(hints.LISTS, list),
@@ -123,22 +123,37 @@ def _write(value: Any, path: str, depth: int = 0, *, is_result: bool = False) ->
         if isinstance(value, kind):
             return form(value)
     if hints.is_model(type(value)):
-        dump = functools.partial(value.model_dump, mode="json", by_alias=True, round_trip=True)
+        data = value.model_dump(mode="json", by_alias=True, round_trip=True)
         # A method may ask which fields its caller has set.
+        unset = [
+            sorted(type(it).model_fields.keys() - it.model_fields_set) for it in _models(value)
+        ]
         return (
-            dump() if is_result else _merged(dump(exclude_unset=True), dump(exclude_defaults=True))
+            data | {_UNSET: unset} if any(unset) and type(data) is dict and not is_result else data
         )
     if not hints.is_of_program(value.__class__):
         raise TypeError(f"{path} is of type {type(value).__name__}, which cannot be sent")
     return {name: write(item, f".{name}") for name, item in fields_of(value).items()}
 
 
-def _merged(one: Any, other: Any) -> Any:
-    if isinstance(one, dict) and isinstance(other, dict):
-        return other | {key: _merged(item, other.get(key)) for key, item in one.items()}
-    if isinstance(one, list) and isinstance(other, list):
-        return list(map(_merged, one, other, strict=True))
-    return one
+def _models(value: Any) -> Iterator[Any]:
+    """The models in a value, in an order that JSON keeps."""
+    if hints.is_model(type(value)):
+        yield value
+        value = vars(value)
+    if isinstance(value, (dict, *_SEQUENCES)):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _models(item)
+
+
+def _read_model(data: Any, cls: Any) -> Any:
+    unset = data.get(_UNSET, []) if isinstance(data, dict) else []
+    model = cls.model_validate_json(
+        dumps({k: it for k, it in data.items() if k != _UNSET} if unset else data)
+    )
+    for one, names in zip(_models(model), unset, strict=False):
+        one.model_fields_set.difference_update(names)
+    return model
 
 
 def _compare(sent: Any, read: Any, path: str, has_hint: bool) -> None:
@@ -189,7 +204,7 @@ def _read(data: Any, hint: Any) -> Any:
     if origin in _FORMS:
         return _FORMS[origin][1](data)
     if hints.is_model(origin):
-        return origin.model_validate_json(dumps(data))  # type: ignore[attr-defined]
+        return _read_model(data, origin)
     if origin in _COLLECTIONS and isinstance(data, list):
         return _COLLECTIONS[origin](
             _read(item, arguments[0] if arguments else Any) for item in data

@@ -105,6 +105,16 @@ def stored_name(cls: type) -> str:
     return cls.__qualname__.rpartition("<locals>.")[2]
 
 
+@functools.cache
+def is_replicated(cls: Any) -> bool:
+    return any(
+        hasattr(it, "_libraft_mark")
+        for base in cls.__mro__
+        for it in vars(base).values()
+        if inspect.isfunction(it)
+    )
+
+
 def is_model(cls: type) -> bool:
     """Whether it is a model of pydantic."""
     return hasattr(cls, "__pydantic_fields__") and hasattr(cls, "model_validate_json")

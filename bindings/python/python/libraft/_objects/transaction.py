@@ -17,7 +17,7 @@ from libraft._libraft import NativeObject, NativeReader, NativeWriter
 from libraft._objects import hints
 from libraft._objects.keys import identity_of
 from libraft._objects.marks import options_of
-from libraft._objects.values import Classes, Codec, Purpose, is_mutable
+from libraft._objects.values import OF_THE_CLASS, Classes, Codec, Purpose, holds_state
 from libraft._objects.views import (
     DictView,
     SetView,
@@ -70,10 +70,10 @@ class Layout:
             if not hasattr(type(value), "__get__") and not callable(value)
         ]
         codec, name = Codec(self.classes), type(self.instance).__name__
-        for key in self.defaults:
-            if is_mutable(members[key]) and _can_store(members[key]):
-                advice = "set it in `__init__`, or name it in capitals if it never changes"
-                raise TypeError(f"{name}.{key} belongs to the class, and is not stored: {advice}")
+        for key, value in members.items():
+            is_variable = not key.isupper() and not key.startswith(("__", "_abc_", "_libraft_"))
+            if is_variable and not hasattr(type(value), "__get__") and holds_state(value):
+                raise TypeError(f"{name}.{key} {OF_THE_CLASS}")
         values = dict(vars(self.instance))
         for key, value in values.items():
             if type(value) is collections.defaultdict:
@@ -104,15 +104,6 @@ class Layout:
         reader = SnapshotReader(NativeReader(data))
         _finish("restore_snapshot", self.instance.restore_snapshot(reader))
         reader._finish()
-
-
-def _can_store(value: object) -> bool:
-    """Any other is a tool of the class, such as a connection, and no state."""
-    try:
-        Codec(Classes(object, [])).encode(value, str)
-    except TypeError:
-        return False
-    return True
 
 
 def _finish(name: str, returned: Any) -> None:
@@ -203,7 +194,7 @@ class Transaction:
         elif kind in (_DICT, _DEFAULTDICT):
             self._views[name] = view = DictView(self._records, self._codec, name)
         else:
-            return self._codec.decode(data, name)
+            return self._codec.decode(data)
         if view is not None and kind == _DEFAULTDICT:
             own = self._layout.factories.get(name)
             view.default_factory = self._codec.decode(data[1:]) if data[1:] else own
@@ -217,6 +208,7 @@ class Transaction:
             self._write_whole(plain_object(type(self._layout.instance), self.load_all()))
         else:
             self._write_attributes()
+        self._codec.fields.check_copies()
 
     def store(self, instance: Any) -> None:
         """Writes an object into the empty state: whole, if it cannot be taken apart."""
@@ -261,7 +253,7 @@ class Transaction:
         """The attribute's record, those of its items, and whether these are all of its items."""
         codec = self._codec
         if type(value) not in _CONTAINERS:
-            return name, codec.encode(value, lambda: name, name), [], True
+            return name, codec.encode(value, lambda: name), [], True
         codec.add_container(value, lambda: name)
         is_view = value is self._views.get(name)
         if isinstance(value, set):
@@ -272,13 +264,12 @@ class Transaction:
                 not is_view,
             )
 
-        def encode(key: Any, item: Any, identity: bytes = b"") -> bytes:
-            return codec.encode(item, lambda: f"{name}[{key!r}]", (name, identity))
+        def encode(key: Any, item: Any) -> bytes:
+            return codec.encode(item, lambda: f"{name}[{key!r}]")
 
         if is_view:
             items = [
-                (it, b"", encode(key, item, it))
-                for it, (key, item) in value._touched.copy().items()
+                (it, b"", encode(key, item)) for it, (key, item) in value._touched.copy().items()
             ]
         else:
             items = [self._item(name, key, encode(key, item)) for key, item in value.items()]

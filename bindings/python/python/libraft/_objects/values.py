@@ -5,20 +5,19 @@ gain or lose a field.
 """
 
 import collections
-import contextlib
-import copyreg
-import dataclasses
 import datetime
 import enum
 import functools
 import importlib
 import io
 import pickle
+import types
 import uuid
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal, NoReturn
 
 from libraft._objects import hints
+from libraft._objects.fields import Fields, fields_of
 
 type Purpose = Literal["command", "query", "migration"]
 
@@ -46,22 +45,6 @@ def new(name: str, *value: Any) -> None: ...
 def fill(instance: object, fields: dict[str, Any]) -> None: ...
 
 
-def fields_of(instance: Any) -> dict[str, Any]:
-    cls = type(instance)
-    if hints.is_model(cls):
-        return {**vars(instance), **(instance.model_extra or {}), **_model_details(instance)}
-    slots: list[str] = copyreg._slotnames(cls)  # type: ignore[attr-defined]
-    fields = {name: getattr(instance, name) for name in slots if hasattr(instance, name)}
-    fields |= getattr(instance, "__dict__", {})
-    fields.pop("__orig_class__", None)
-    return fields
-
-
-def _model_details(model: Any) -> dict[str, Any]:
-    unset = sorted(type(model).model_fields.keys() - model.model_fields_set)
-    return {"__unset__": unset, "__private__": dict(model.__pydantic_private__ or {})}
-
-
 def is_mutable(value: object) -> bool:
     if isinstance(value, _MUTABLE):
         return True
@@ -72,6 +55,33 @@ def is_mutable(value: object) -> bool:
     return not is_frozen and not isinstance(value, str | int | float | datetime.tzinfo)
 
 
+OF_THE_CLASS = (
+    "belongs to the class, and is not stored: set it in `__init__`, or name it in capitals if it "
+    "never changes"
+)
+
+
+def holds_state(value: Any) -> bool:
+    """Whether a command could change it. What cannot be stored is a tool, such as a connection."""
+    if isinstance(value, (*_MUTABLE, Iterator, types.SimpleNamespace)):
+        return True
+    if isinstance(value, tuple):
+        return any(map(holds_state, value))
+    try:
+        Codec(Classes(object, [])).encode(value, str)
+    except TypeError:
+        return False
+    is_frozen = hints.is_of_program(type(value)) and not isinstance(value, enum.Enum | type)
+    return is_mutable(value) or (is_frozen and any(map(holds_state, fields_of(value).values())))
+
+
+@functools.cache
+def _shared_values(cls: Any) -> list[str]:
+    bases = [] if hints.is_model(cls) else filter(hints.is_of_program, cls.__mro__)
+    members = (item for base in bases for item in vars(base).items())
+    return [name for name, it in members if name[0].islower() and isinstance(it, _MUTABLE)]
+
+
 class Classes:
     """The program's classes that a state may hold, by their names. The object's own has none."""
 
@@ -79,6 +89,8 @@ class Classes:
         self.own = own
         self.by_name: dict[str, type] = {"": own}
         self.names: dict[type, str] = {own: ""}
+        self.samples: dict[object, object] = {}
+        self.checked_tables: set[str] = set()
         self.is_open = True
         """Whether it still takes the classes of the constructor's values."""
         self.allow(allowed)
@@ -111,35 +123,24 @@ class Codec:
     def __init__(self, classes: Classes, purpose: Purpose = "command") -> None:
         self.classes = classes
         self.is_migration = purpose == "migration"
-        self.is_query = purpose == "query"
         self.refusal: str | None = None
         """Why this class cannot read a record. The call is refused, whatever it has caught."""
-        self.unknown_fields: dict[int, tuple[object, dict[str, Any]]] = {}
-        """The fields that a dataclass or a model does not declare, by the id of its instance."""
-        self._of_records: dict[object, tuple[object, dict[str, Any]]] = {}
+        self.fields = Fields(purpose, self.refuse, classes.samples)
         self._written: list[tuple[Callable[[], str], Any]] = []
 
     def refuse(self, why: str) -> NoReturn:
         self.refusal = why
         raise TypeError(why)
 
-    def decode(self, data: bytes, record: object = None) -> Any:
-        """`record` is any name of the record, as long as `encode` gets the same."""
+    def decode(self, data: bytes) -> Any:
         decoder = _Decoder(io.BytesIO(data))
         decoder.codec = self
-        value = decoder.load()
-        if record and id(value) in self.unknown_fields:
-            self._of_records[record] = self.unknown_fields[id(value)]
-        return value
+        return decoder.load()
 
-    def encode(self, value: object, place: Callable[[], str], record: object = None) -> bytes:
+    def encode(self, value: object, place: Callable[[], str]) -> bytes:
         """Raises TypeError, with the name of the record, if the value cannot be stored."""
         if type(value) in SCALARS:
             return pickle.dumps(value, _PROTOCOL)
-        # `dataclasses.replace` copies only the fields that it knows.
-        old, unknown = self._of_records.get(record, (None, {}))
-        if type(old) is type(value):
-            self.unknown_fields.setdefault(id(value), (value, unknown))
         encoder = _Encoder(file := io.BytesIO(), _PROTOCOL)
         encoder.codec = self
         try:
@@ -197,8 +198,9 @@ class _Encoder(pickle.Pickler):
             return new, (name, dict(zip(cls._fields, value, strict=True)))
         if any(map(_keeps_hidden_state, cls.__mro__)):
             raise TypeError(f"{name} keeps its state outside of its attributes")
-        _, unknown = self.codec.unknown_fields.get(id(value), (None, {}))
-        return new, (name,), unknown | fields_of(value), None, None, fill
+        if name and (shared := _shared_values(cls)):
+            raise TypeError(f"{name}.{shared[0]} {OF_THE_CLASS}")
+        return new, (name,), self.codec.fields.to_write(value), None, None, fill
 
 
 def _keeps_hidden_state(cls: type) -> bool:
@@ -238,93 +240,14 @@ class _Decoder(pickle.Unpickler):
         cls = self.named(name)
         if not value:
             return object.__new__(_with_dict(cls) if self.codec.is_migration else cls)
-        if issubclass(cls, tuple):
-            return cls(**value[0])
-        if not issubclass(cls, enum.Flag) and value[0] not in cls.__members__:
-            self.codec.refuse(f"the state holds {name}.{value[0]}, which this program lacks")
-        return cls(value[0]) if issubclass(cls, enum.Flag) else cls[value[0]]
+        try:
+            if issubclass(cls, tuple):
+                return cls(**value[0])
+            return cls(value[0]) if issubclass(cls, enum.Flag) else cls[value[0]]
+        except TypeError, ValueError, KeyError:
+            self.codec.refuse(
+                f"the state holds a {name} of {value[0]!r:.200}, which this one lacks"
+            )
 
     def fill(self, instance: Any, fields: dict[str, Any]) -> None:
-        cls = instance.__class__
-        if hints.is_model(cls):
-            return self._fill_model(instance, fields)
-        if dataclasses.is_dataclass(cls) and cls is not self.codec.classes.own:
-            declared = {one.name: one for one in dataclasses.fields(cls)}
-            for name in self._new_fields(instance, declared, fields):
-                if (one := declared[name]).default_factory is not dataclasses.MISSING:
-                    fields[name] = self._default(cls, name, one.default_factory)
-                elif one.default is not dataclasses.MISSING:
-                    fields[name] = one.default
-        for name in copyreg._slotnames(cls):  # type: ignore[attr-defined]
-            with contextlib.suppress(KeyError):
-                object.__setattr__(instance, name, fields.pop(name))
-        if hasattr(instance, "__dict__"):
-            vars(instance).update(fields)
-        elif fields:
-            self.codec.unknown_fields.setdefault(id(instance), (instance, {}))[1].update(fields)
-
-    def _fill_model(self, model: Any, fields: dict[str, Any]) -> None:
-        """Without `model_construct`, which would run `model_post_init` again."""
-        cls, unset, private = type(model), fields.pop("__unset__"), fields.pop("__private__")
-        declared, given = cls.model_fields, fields.keys() - set(unset)
-        extra = {
-            name: fields.pop(name)
-            for name in list(fields)
-            if name not in declared and _allows_extra(cls)
-        }
-        for name in self._new_fields(model, declared, fields):
-            if not (one := declared[name]).is_required():
-                make = functools.partial(
-                    one.get_default, call_default_factory=True, validated_data=fields
-                )
-                fields[name] = self._default(cls, name, make) if one.default_factory else make()
-        for name, one in cls.__private_attributes__.items():
-            if name not in private and (
-                one.default_factory or repr(one.default) != "PydanticUndefined"
-            ):
-                private[name] = one.default_factory() if one.default_factory else one.get_default()
-        model.__setstate__(
-            {
-                "__dict__": {name: fields[name] for name in declared if name in fields} | fields,
-                "__pydantic_fields_set__": given & {*fields, *extra},
-                "__pydantic_extra__": extra if _allows_extra(cls) else None,
-                "__pydantic_private__": private if cls.__private_attributes__ else None,
-            }
-        )
-
-    def _new_fields(self, instance: Any, declared: Any, stored: dict[str, Any]) -> list[str]:
-        """Those that are to get their defaults. Only a migration sees the unknown ones."""
-        if declared.keys() == stored.keys():
-            return []
-        cls = instance.__class__
-        assigned = {it for base in cls.__mro__ for it in getattr(base, "__static_attributes__", ())}
-        gained = [name for name in declared if name not in stored]
-        lost = [it for it in stored if not (it in declared or it in assigned or hasattr(cls, it))]
-        if self.codec.is_migration:
-            # A default would hide a rename that the migration does not make.
-            return [] if lost else gained
-        if lost and gained:
-            self.codec.refuse(
-                f"{cls.__name__} has lost the field `{'`, `'.join(lost)}` and gained "
-                f"`{'`, `'.join(gained)}`, which looks like a rename: declare a migration"
-            )
-        if lost:
-            is_visible = hasattr(instance, "__dict__") and not hints.is_model(cls)
-            unknown = {name: stored[name] if is_visible else stored.pop(name) for name in lost}
-            self.codec.unknown_fields[id(instance)] = (instance, unknown)
-        return gained
-
-    def _default(self, cls: Any, name: str, factory: Callable[[], Any]) -> Any:
-        """A command stores the value, but each query would get another id or time."""
-        value = factory()
-        is_reading = isinstance(value, datetime.date | datetime.time | float | int) and value
-        if self.codec.is_query and (is_reading or value != factory()):
-            self.codec.refuse(
-                f"a stored {cls.__name__} lacks the field `{name}`, whose default varies: declare "
-                "a migration that reads each one"
-            )
-        return value
-
-
-def _allows_extra(model: Any) -> bool:
-    return bool(model.model_config.get("extra") == "allow")
+        self.codec.fields.fill(instance, fields)

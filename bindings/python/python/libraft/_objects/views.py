@@ -6,7 +6,6 @@ Such code refuses a view instead.
 
 import collections
 import dis
-import enum
 import functools
 import itertools
 import os
@@ -30,6 +29,8 @@ from libraft._objects.keys import identity_of, key_of
 from libraft._objects.values import SCALARS, Codec, is_mutable
 
 _MISSING: Any = object()
+# The first call of a process checks this many keys of a table.
+_CHECKED_KEYS_MAX = 10_000
 
 
 class View:
@@ -38,7 +39,6 @@ class View:
     __slots__ = (
         "_changes",
         "_codec",
-        "_has_checked_keys",
         "_name",
         "_others",
         "_records",
@@ -52,28 +52,27 @@ class View:
         self._name = name
         self._table = table_of(name)
         self._changes = 0
-        self._has_checked_keys = False
         # The identities of all keys, once a key has been used that has none of its own.
         self._others: dict[Any, bytes] | None = None
 
     def _identity(self, key: Any) -> bytes:
-        if type(key) is not str and type(key) is not int and not self._has_checked_keys:
-            self._check_keys(all_of_them=isinstance(key, enum.Enum))
+        if self._name not in self._codec.classes.checked_tables:
+            self._check_keys()
         if (identity := identity_of(key)) is not None:
             return identity
         if self._others is None:
             self._others = {key: identity for identity, key in self._walk()}
         return self._others.setdefault(key, invented_identity())
 
-    def _check_keys(self, *, all_of_them: bool) -> None:
-        """A release may have changed what a class of keys is equal to. An enum has few members."""
-        self._has_checked_keys = True
-        for identity, key in itertools.islice(self._walk(), None if all_of_them else 1):
+    def _check_keys(self) -> None:
+        """A release may have changed what a class of keys is equal to."""
+        for identity, key in itertools.islice(self._walk(), _CHECKED_KEYS_MAX):
             if identity_of(key) != (None if identity.startswith(b"?") else identity):
                 self._codec.refuse(
                     f"the key {key!r} of {self._name} was stored by another definition of its "
                     f"class: declare a migration that sets `{self._name}` to a copy"
                 )
+        self._codec.classes.checked_tables.add(self._name)
 
     def _walk(self, *, reverse: bool = False) -> Iterator[tuple[bytes, Any]]:
         """Not a generator itself: a change counts from this call on."""
@@ -84,7 +83,9 @@ class View:
                 if not (record := self._records.next(self._table, position, reverse)):
                     return
                 position, identity, key = record
-                yield identity, self._codec.decode(key) if key else key_of(identity)
+                decoded = self._codec.decode(key) if key else key_of(identity)
+                self._codec.fields.keep(decoded)
+                yield identity, decoded
             raise RuntimeError(f"{self.__class__.__name__} changed size during iteration")
 
         return walk(self._changes)
@@ -165,7 +166,7 @@ class DictView(View, MutableMapping[Any, Any]):
             return touched[1]
         if (data := self._records.get(self._table, identity)) is None:
             return default
-        if type(value := self._codec.decode(data, (self._name, identity))) not in SCALARS:
+        if type(value := self._codec.decode(data)) not in SCALARS:
             self._touched[identity] = (key, value)
         return value
 

@@ -367,6 +367,7 @@ class Connection(sqlite3.Connection):
         def create() -> object:
             if self.journal is not None:
                 return Aggregate(callback, self.watch(call))
+            self.unjournaled_function = name
             aggregate = callback()
             names = [n for n in ("step", "inverse", "value", "finalize") if hasattr(aggregate, n)]
             return types.SimpleNamespace(**{n: self.watch(getattr(aggregate, n)) for n in names})
