@@ -433,6 +433,8 @@ class DatabaseFile:
                     self._functions.install(connection)
             if connection.in_transaction:
                 raise RuntimeError("`configure` must not leave a transaction open")
+            # Any other level would begin transactions for the library's own statements.
+            connection.isolation_level = None
             if is_writer:
                 _check_pragmas(connection)
             # After `configure`, whose `PRAGMA temp_store` would drop the temporary tables.
