@@ -45,9 +45,9 @@ fn what_an_older_build_cannot_report_is_absent_and_the_rest_is_measured_from_out
     let arguments = "--rows steady,sustained --sizes 16384 --in-flight 8 --sustained-mib 4";
     let (output, rows) = compare("older", &base, arguments);
     assert!(output.status.success());
-    let [default, steady, sustained] = &rows[..] else { panic!("not three rows: {rows:?}") };
+    let [default, evaluate, steady, sustained] = &rows[..] else { panic!("{rows:?}") };
     assert!(default["base"]["p50_us"].is_null() && default["base"]["failure"].is_null());
-    for row in [default, steady, sustained] {
+    for row in [default, evaluate, steady, sustained] {
         assert_eq!(value(&row["this"], "refused"), 0.0);
         assert!(value(&row["this"], "p999_us") >= value(&row["this"], "p99_us"));
         assert!(row["base"]["p999_us"].is_null() && row["base"]["refused"].is_null());

@@ -923,7 +923,7 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
     }
     // Members report their feature levels in heartbeat responses.
     let deadline = Instant::now() + TIMEOUT;
-    while cluster.raftctl(1, &["status"]).matches(" has 2").count() < 3 {
+    while cluster.raftctl(1, &["status"]).matches(" has 3").count() < 3 {
         assert!(Instant::now() < deadline, "{}", cluster.raftctl(1, &["status"]));
     }
     let address =
