@@ -2,11 +2,13 @@
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
+    println!("cargo:rustc-check-cfg=cfg(is_elf)");
     let system = std::env::var("CARGO_CFG_TARGET_OS").unwrap_or_default();
     if system == "macos" {
         println!("cargo:rustc-cdylib-link-arg=-Wl,-install_name,@rpath/libraft.1.dylib");
     }
     if system == "linux" {
+        println!("cargo:rustc-cfg=is_elf");
         // The name that programs record when they link; the number changes only with an
         // incompatible ABI.
         println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libraft.so.1");

@@ -225,6 +225,9 @@ pub enum CliCommand {
     StartEmpty {
         #[command(flatten)]
         group: GroupTarget,
+        /// Begin although the old group has added a backup since this one began to wait
+        #[arg(long)]
+        force: bool,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,

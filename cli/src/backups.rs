@@ -8,7 +8,9 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use libraft::backup::{Archive, BackupSpan};
 use libraft::internals::S3_SCHEME;
-use libraft::internals::control::{ArchiveCall, ControlAnswer, ControlRequest, ControlSession};
+use libraft::internals::control::{
+    ArchiveCall, ControlAnswer, ControlRequest, ControlSession, GroupCommand,
+};
 use libraft::{Backup, Code, Error, Storage};
 use serde_json::{Value, json};
 
@@ -41,6 +43,9 @@ pub enum BackupsSubcommand {
         folder: String,
         #[command(flatten)]
         target: ArchiveTarget,
+        /// Remove even the newest chain of a group that is not deleted
+        #[arg(long)]
+        force: bool,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
@@ -49,6 +54,16 @@ pub enum BackupsSubcommand {
     ///
     /// It concerns the earlier formations of --group, or of all groups. Their backups stay.
     Acknowledge(ArchiveTarget),
+    /// Let the group that runs write beside the backups of an unrelated group with its id
+    ///
+    /// Run it on a member. Those backups stay, but a restore no longer chooses them.
+    Supersede {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 #[derive(Args)]
@@ -76,7 +91,10 @@ pub fn run(command: BackupsSubcommand) -> CliResult<()> {
         BackupsSubcommand::List { target, all } => list(&target, all),
         BackupsSubcommand::Acknowledge(target) => acknowledge(&target),
         BackupsSubcommand::Verify(target) => verify(&target),
-        BackupsSubcommand::Remove { folder, target, yes } => remove(&target, &folder, yes),
+        BackupsSubcommand::Remove { folder, target, force, yes } => {
+            remove(&target, &folder, force, yes)
+        }
+        BackupsSubcommand::Supersede { group, yes } => supersede(&group, yes),
     }
 }
 
@@ -255,19 +273,76 @@ fn acknowledge(target: &ArchiveTarget) -> CliResult<()> {
     Ok(())
 }
 
+fn supersede(group: &GroupTarget, yes: bool) -> CliResult<()> {
+    let NodeTarget { via, json } = &group.target;
+    let group_id = group_id(group)?;
+    let view = ControlRequest::ToLeader(group_id, GroupCommand::View);
+    let ControlAnswer::Group(details) = session(via)?.ask(view).map_err(NodeError)? else {
+        return Err(unexpected().into());
+    };
+    let formation = details.status.formation;
+    let storage = NodeArchive::of_group(via, group_id)?;
+    let archive = Archive::new(&storage);
+    let newest = archive.formations(group_id)?.pop().map(|(_, newest)| newest);
+    let other = newest.filter(|it| it.formation != formation && !formation.is_nil());
+    let Backup { name, index, made_at_seconds, .. } =
+        other.ok_or("nothing was changed: the group does not run beside the backups of another")?;
+    let made = utc(made_at_seconds);
+    explain(
+        *json,
+        &format!("A restore of group {group_id} now gives index {index} of {made} UTC."),
+    );
+    explain(*json, &format!("Once the group that runs has a backup, that needs --backup {name}"));
+    if !yes && !confirm("supersede")? {
+        return Err("nothing was changed".into());
+    }
+    archive.admit(group_id, formation).map_err(NodeError)?;
+    if *json {
+        println!("{}", json!({ "superseded": name }));
+    } else {
+        println!("it is superseded: run `raftctl backup --group {group_id}`");
+    }
+    Ok(())
+}
+
+/// The indexes between the spans of a formation, which the retention or an outage has left out.
+fn gaps(archive: Archive) -> CliResult<Vec<(u64, u64, u64)>> {
+    let mut gaps = Vec::new();
+    let mut reached: Option<Backup> = None;
+    for BackupSpan { first, last, .. } in archive.spans(None)?.into_iter().flatten() {
+        let before = reached.take().filter(|it| it.formation == first.formation);
+        if let Some(before) = before.as_ref().filter(|it| it.index + 1 < first.index) {
+            gaps.push((first.group_id, before.index + 1, first.index - 1));
+        }
+        reached = before.filter(|it| it.index > last.index).or(Some(last));
+    }
+    Ok(gaps)
+}
+
 fn verify(target: &ArchiveTarget) -> CliResult<()> {
     let mut progress = ProgressBar::default();
     let mut bytes = 0;
     let storage = target.open()?;
     let keys = target.keys.keys()?;
-    let damage = Archive::new(&*storage).with_keys(&keys).verify(&mut |read, all| {
+    let archive = Archive::new(&*storage).with_keys(&keys);
+    let damage = archive.verify(&mut |read, all| {
         bytes = read;
         progress.show(read, all);
     })?;
     progress.end();
+    let gaps = gaps(archive)?;
+    for (id, from, to) in &gaps {
+        explain(
+            target.json,
+            &format!("a gap: no backup of group {id} has the indexes {from}-{to}"),
+        );
+    }
     if target.json {
+        let gaps =
+            gaps.iter().map(|(id, from, to)| json!({ "group_id": id, "from": from, "to": to }));
+        let gaps = Vec::from_iter(gaps);
         let damage: Vec<&str> = damage.iter().map(|error| error.message.as_str()).collect();
-        println!("{}", json!({ "verified_bytes": bytes, "damage": damage }));
+        println!("{}", json!({ "verified_bytes": bytes, "damage": damage, "gaps": gaps }));
     } else if damage.is_empty() {
         println!("{} were read: every backup can be restored", size(bytes));
     } else {
@@ -290,11 +365,15 @@ fn verify(target: &ArchiveTarget) -> CliResult<()> {
     }
 }
 
-fn remove(target: &ArchiveTarget, folder: &str, yes: bool) -> CliResult<()> {
+fn remove(target: &ArchiveTarget, folder: &str, force: bool, yes: bool) -> CliResult<()> {
     let storage = target.open()?;
     let folder = folder.trim_end_matches('/');
     let archive = Archive::new(&*storage);
     let count = archive.count(folder)?;
+    if !force && archive.has_newest(folder)? {
+        let why = "has the newest backup of a group that is not deleted";
+        return Err(format!("{folder} {why}: choose an older chain, or add --force").into());
+    }
     explain(target.json, &format!("This removes {count} backups for good: all in {folder}."));
     if !yes && !confirm("remove")? {
         return Err("nothing was removed".into());

@@ -43,6 +43,12 @@ impl BackupKeyArguments {
 
     /// The value of the option `backup_key`.
     pub fn read(&self) -> CliResult<String> {
+        let is_empty = |keys: std::ffi::OsString| keys.to_string_lossy().trim().is_empty();
+        if !self.is_file() && std::env::var_os(BACKUP_KEY_VARIABLE).is_some_and(is_empty) {
+            return Err(
+                format!("{BACKUP_KEY_VARIABLE} is empty: unset it for plain backups").into()
+            );
+        }
         match read_keys(self.backup_key_file.as_deref(), BACKUP_KEY_VARIABLE)? {
             // It must not pass for the wish to have plain backups.
             Some(keys) if keys.is_empty() => Err("the --backup-key-file is empty".into()),

@@ -121,7 +121,7 @@ fn run(command: CliCommand, timeout: Option<Duration>) -> CliResult<ExitCode> {
         CliCommand::Backup { group, archive, .. } => backup::all(&group.target, archive.as_deref()),
         CliCommand::Backups(command) => backups::run(command),
         CliCommand::Restore(arguments) => restore::restore(&arguments),
-        CliCommand::StartEmpty { group, yes } => restore::start_empty(&group, yes),
+        CliCommand::StartEmpty { group, force, yes } => restore::start_empty(&group, force, yes),
         CliCommand::Metrics(target) => status::metrics(&target),
         CliCommand::Events { target, follow } => status::events(&target, follow),
         CliCommand::Inspect(target) => stopped::inspect(&target),

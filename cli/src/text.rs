@@ -3,6 +3,7 @@
 use std::io::BufRead;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::Timestamp;
 use libraft::Bytes;
 use libraft::internals::printable;
 use serde_json::{Value, json};
@@ -138,20 +139,13 @@ pub fn utc(seconds: u64) -> String {
     printable::utc(seconds)
 }
 
-/// The inverse of [`utc`]. It also takes RFC 3339 with `Z`, and a time without its seconds.
-pub fn parse_utc(time: &str) -> Result<u64, String> {
-    let mut wanted = time.trim_end_matches('Z').replace('T', " ");
-    if wanted.len() == "2027-01-31 23:59".len() {
-        wanted.push_str(":00");
-    }
-    // The texts are in the order of their times, up to the year 9999.
-    let mut low = 1;
-    let mut high = 253_402_300_799;
-    while low < high {
-        let middle = (low + high) / 2;
-        (low, high) = if utc(middle) < wanted { (middle + 1, high) } else { (low, middle) };
-    }
-    (utc(low) == wanted).then_some(low).ok_or("write a time in UTC as 2027-01-31 23:59:59".into())
+/// The Unix time in milliseconds of what [`utc`] prints, or of RFC 3339. Without a zone it is UTC.
+pub fn parse_time(text: &str) -> Result<u64, String> {
+    let text = text.trim().trim_end_matches("UTC").trim_end();
+    let time = text.parse::<Timestamp>().or_else(|_| format!("{text}Z").parse());
+    let time_ms = time.ok().and_then(|time| time.as_millisecond().try_into().ok());
+    time_ms
+        .ok_or("write a time as 2027-01-31 23:59:59 in UTC, or as 2027-01-31T23:59:59+01:00".into())
 }
 
 pub fn positive_seconds(text: &str) -> Result<Duration, String> {
@@ -180,9 +174,18 @@ mod tests {
         assert_eq!(utc(951_782_400), "2000-02-29 00:00:00");
         assert_eq!(utc(1_767_225_599), "2025-12-31 23:59:59");
         assert_eq!(utc(0), "not known");
-        assert_eq!(parse_utc("2025-12-31T23:59:59Z"), Ok(1_767_225_599));
-        assert_eq!(parse_utc("2000-02-29 00:00"), Ok(951_782_400));
-        assert!(parse_utc("2001-02-29 00:00:00").is_err() && parse_utc("yesterday").is_err());
+        for (text, time_ms) in [
+            ("2025-12-31T23:59:59Z", 1_767_225_599_000),
+            ("2026-01-01T00:59:59.25+01:00", 1_767_225_599_250),
+            (" 2025-12-31 23:59:59 UTC ", 1_767_225_599_000),
+            ("2000-02-29 00:00", 951_782_400_000),
+        ] {
+            assert_eq!(parse_time(text), Ok(time_ms), "{text}");
+        }
+        for text in ["2001-02-29 00:00:00", "yesterday", "2027-01-31 12:00 CET", "1969-01-01 00:00"]
+        {
+            assert!(parse_time(text).is_err(), "{text}");
+        }
     }
 
     #[test]

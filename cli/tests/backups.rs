@@ -117,12 +117,20 @@ fn an_operator_lists_verifies_and_removes_backups() {
     let (text, succeeded) = raftctl(&["verify", directory]);
     assert!(!succeeded && text.contains(block.to_str().expect("UTF-8")), "{text}");
 
-    assert!(!raftctl(&["remove", &first.chain, directory]).1, "it is not confirmed");
+    assert!(!raftctl(&["remove", &first.chain, directory, "--force"]).1, "it is not confirmed");
     assert!(!raftctl(&["remove", &first.name, directory, "--yes"]).1, "it is no folder");
-    let (text, succeeded) = raftctl(&["remove", &first.chain, directory, "--yes"]);
+    for folder in [&first.chain, "7"] {
+        let (text, succeeded) = raftctl(&["remove", folder, directory, "--yes"]);
+        assert!(!succeeded && text.contains("has the newest backup"), "{text}");
+    }
+    let (text, succeeded) = raftctl(&["remove", &first.chain, directory, "--yes", "--force"]);
     assert!(succeeded && text.contains("removes 2 backups"), "{text}");
     back_up(&group, &archive);
     assert!(raftctl(&["verify", directory]).1);
+    let mut keyless = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+    keyless.args(["backups", "verify", directory]).env("LIBRAFT_BACKUP_KEY", "");
+    let errors = keyless.output().expect("raftctl runs").stderr;
+    assert!(String::from_utf8_lossy(&errors).contains("LIBRAFT_BACKUP_KEY is empty"));
 
     node.close().wait().expect("the node closes");
     std::fs::remove_dir_all(&folder).expect("the folder is deleted");

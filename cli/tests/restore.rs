@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use libraft::backup::Archive;
 use libraft::internals::snapshot::DirectoryStorage;
 use libraft::{Backup, Code, Error, GroupOptions, Node, NodeOptions, ProblemKind, Storage, Store};
 
@@ -181,8 +182,9 @@ fn a_backup_that_is_ahead_of_a_recovery_is_reported_until_it_is_acknowledged() {
     site.members.remove(2).0.close().wait().unwrap();
     let put = || site.store().put("key", "new").wait();
     (0..10).find_map(|_| put().ok()).expect("two of three elect a leader");
-    let ahead = site.back_up("newer");
+    site.back_up("newer");
     site.close();
+    let ahead = Archive::new(&*site.archive("archive")).newest(7, None).unwrap().unwrap();
     std::fs::rename(site.directory(3), site.directory(0)).unwrap();
     let archive = site.folder.join("archive");
     let archive = archive.to_str().unwrap();
@@ -241,6 +243,88 @@ fn a_foreign_or_damaged_backup_is_reported_and_another_can_be_chosen() {
     site.expect(&["restore", "--all", "--yes"], false, "is damaged");
     site.expect(&["restore", "--yes", "--backup", &intact.name], true, "is restored");
     assert_eq!(site.value().as_deref(), Some("intact"));
+}
+
+#[test]
+fn raftctl_backup_replaces_a_chain_that_it_cannot_read_back_and_verify_names_the_gap() {
+    let mut site = Site::new("read-back");
+    site.start("shop", 1);
+    // It outweighs the state, so a new chain begins with it.
+    let doomed = site.back_up(&"doomed".repeat(20_000));
+    let chain = site.folder.join("archive/backups").join(&doomed.chain);
+    site.store().put("key", "kept").wait().unwrap();
+    for block in files_with(&chain, b"doomed") {
+        std::fs::write(block, "rubbish").unwrap();
+    }
+    site.expect(&["backup"], true, "is backed up");
+    site.start_on_new_disks("shop", 1);
+    site.expect(&["restore", "--yes"], true, "is restored");
+    assert_eq!(site.value().as_deref(), Some("kept"));
+
+    site.back_up("first");
+    let middle = site.back_up(&"middle".repeat(100_000));
+    site.back_up("within");
+    site.back_up(&"last".repeat(250_000));
+    for folder in [&doomed.chain, &middle.chain] {
+        site.expect(&["backups", "remove", folder, "--yes", "--force"], true, "removed");
+    }
+    site.expect(&["backups", "verify"], true, "a gap: no backup of group 7");
+}
+
+#[test]
+fn a_store_that_began_on_a_mistyped_archive_supersedes_the_real_one_only_on_request() {
+    let mut site = Site::new("typo");
+    site.start("shop", 1);
+    site.back_up("real");
+    let archive = site.options.backup_to.replace(site.archive("typo"));
+    site.start_on_new_disks("shop", 1);
+    site.back_up("empty");
+    site.options.backup_to = archive;
+    site.start("shop", 1);
+    site.store();
+    site.expect(&["backup"], false, "raftctl backups supersede --group 7");
+    site.expect(&["backups", "supersede", "--yes"], true, "--backup 7/1-");
+    site.expect(&["backup"], true, "is backed up");
+    site.expect(&["backups", "supersede", "--yes"], false, "nothing was changed");
+}
+
+#[test]
+fn a_restore_is_refused_while_the_old_group_adds_backups() {
+    let mut live = Site::new("live");
+    live.start("shop", 1);
+    live.back_up("old");
+    let mut copy = Site::new("copy");
+    copy.options.backup_to = live.options.backup_to.clone();
+    copy.start("shop", 1);
+    copy.await_problem(ProblemKind::AwaitsRestore);
+    live.back_up("later");
+    for command in [&["restore"][..], &["restore", "--all"], &["start-empty"]] {
+        copy.expect(&[command, &["--yes"]].concat(), false, "the old group 7 still runs");
+    }
+    live.close();
+    copy.expect(&["restore", "--yes", "--force"], true, "is restored");
+    assert_eq!(copy.value().as_deref(), Some("later"));
+}
+
+#[test]
+fn a_restore_of_all_groups_keeps_the_backup_that_was_chosen_for_one() {
+    let mut site = Site::new("chosen");
+    site.start("shop", 1);
+    let chosen = site.back_up("chosen");
+    site.back_up("mistake");
+    site.start_on_new_disks("shop", 2);
+    site.await_problem(ProblemKind::AwaitsRestore);
+    site.members[0].1.close().wait().unwrap();
+    let group = site.members[1].1.group().unwrap();
+    let begun = group.begin_with(chosen.name).timeout(Duration::from_millis(500)).wait();
+    assert_eq!(begun.unwrap_err().code, Code::Timeout);
+    site.expect(&["restore", "--all"], false, "Already begun");
+
+    let addresses = site.members.iter().map(|(node, _)| node.status().unwrap().address);
+    let options = site.options.clone().with_initial_members((1..).zip(addresses));
+    site.members[0].1 = Store::start(&site.members[0].0, options).unwrap();
+    site.expect(&["restore", "--all", "--yes"], true, "");
+    assert_eq!(site.value().as_deref(), Some("chosen"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Turns the address of a storage into that storage.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::os::lock::Mutex;
@@ -52,6 +52,19 @@ pub fn open_storage(address: impl AsRef<Path>) -> Result<Arc<dyn Storage>> {
     Ok(storage)
 }
 
+/// An absolute path without `..`. It asks no file system, since that of an archive may hang.
+pub(crate) fn without_dots(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for part in std::path::absolute(path).unwrap_or_default().components() {
+        if part == Component::ParentDir {
+            plain.pop();
+        } else {
+            plain.push(part);
+        }
+    }
+    plain
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -66,8 +79,17 @@ mod tests {
             assert!(!error.message.contains("hidden"), "{error}");
         }
         assert_eq!(DirectoryStorage::at("s3://a/b").unwrap_err().code, Code::InvalidArgument);
-        for path in ["C:/backups", "./s3://a", "/mnt/s3://a", "backups:old"] {
+        for path in ["C:/backups", "./s3://a", "/mnt/s3://a", "./backups:old", "./~/x", "a/$b"] {
             assert!(open_storage(path).is_ok(), "{path}");
+        }
+    }
+
+    #[test]
+    fn what_only_a_shell_or_scp_understands_never_becomes_a_folder() {
+        for path in
+            ["~", "~/x", "$HOME/x", "${A}", "me@nas:/x", "nas:x", "s3//b", " s3://b", "\"s3://b\""]
+        {
+            assert_eq!(open_storage(path).unwrap_err().code, Code::InvalidArgument, "{path}");
         }
     }
 

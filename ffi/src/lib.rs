@@ -23,6 +23,8 @@ pub mod boundary;
 pub mod callback;
 pub mod fork;
 pub mod handle;
+#[cfg(is_elf)]
+mod hidden;
 #[cfg(feature = "injected-faults")]
 mod injected_faults;
 mod sanitizer;

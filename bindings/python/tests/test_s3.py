@@ -31,6 +31,7 @@ ENVIRONMENT = {
     "AWS_ACCESS_KEY_ID": "tests",
     "AWS_SECRET_ACCESS_KEY": "secret",
     "AWS_CONFIG_FILE": os.devnull,
+    "AWS_EC2_METADATA_DISABLED": "true",
     "AWS_DEFAULT_REGION": "us-east-1",
 }
 RAFTCTL = [sys.executable, "-c", "from libraft._raftctl import main; raise SystemExit(main())"]
@@ -267,7 +268,7 @@ def test_raftctl_backs_up_to_a_bucket_and_manages_it_without_a_node(
     for archive in (address, f"{address}/second"):
         assert json.loads(raftctl(None, "backups", "list", archive, "--json"))
         raftctl(None, "backups", "verify", archive)
-        raftctl(None, "backups", "remove", "1", archive, "--yes")
+        raftctl(None, "backups", "remove", "1", archive, "--yes", "--force")
         assert not libraft.list_backups(archive).backups
 
 

@@ -3,13 +3,14 @@
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-use libraft::internals::control::ControlRequest;
+use libraft::Code;
+use libraft::internals::control::{ControlAnswer, ControlRequest};
 
 use crate::ask::ask;
-use crate::failure::NodeError;
+use crate::failure::{NodeError, unexpected};
 use crate::result::CliResult;
 use crate::target::NodeTarget;
-use crate::text::{confirm, explain, text};
+use crate::text::{confirm, explain, shown, text};
 use crate::via::session;
 
 /// How often the node is asked what the group waits for.
@@ -26,6 +27,28 @@ pub fn confirm_old_cluster_is_gone(target: &NodeTarget, yes: bool, word: &str) -
     confirm(word)?.then_some(()).ok_or_else(|| "nothing was changed".into())
 }
 
+/// Fails if the old group has made a backup since the new one began to wait.
+pub fn check_old_group_is_silent(target: &NodeTarget, group_id: u64) -> CliResult<()> {
+    let (_, Some(added)) = waiting(target, group_id)? else { return Ok(()) };
+    Err(format!(
+        "the old group {group_id} still runs: it has added the backup {} since this one began to \
+         wait. Stop it, and add --force. For a copy, use `restore_from`, and another cluster name",
+        shown(&added)
+    )
+    .into())
+}
+
+/// The backup that an earlier restore has chosen, and one that was added during the wait.
+pub fn waiting(target: &NodeTarget, group_id: u64) -> CliResult<(Option<String>, Option<String>)> {
+    match session(&target.via)?.ask(ControlRequest::Waiting(group_id)) {
+        Ok(ControlAnswer::Waiting { chosen, added }) => Ok((chosen, added)),
+        Ok(_) => Err(unexpected().into()),
+        // 1.0.0-rc.2 knows neither.
+        Err(error) if error.code == Code::Unsupported => Ok((None, None)),
+        Err(error) => Err(NodeError(error).into()),
+    }
+}
+
 /// Gives the answer, and shows what the group waits for until it serves.
 pub fn begin(target: &NodeTarget, group_id: u64, backup: Option<String>) -> CliResult<()> {
     let session = session(&target.via)?;
@@ -34,7 +57,7 @@ pub fn begin(target: &NodeTarget, group_id: u64, backup: Option<String>) -> CliR
     std::thread::Builder::new().spawn(move || {
         let _ = sender.send(session.ask(request));
     })?;
-    let mut shown = String::new();
+    let mut last = String::new();
     loop {
         match result.recv_timeout(PROGRESS_INTERVAL) {
             Err(RecvTimeoutError::Timeout) => {}
@@ -43,9 +66,9 @@ pub fn begin(target: &NodeTarget, group_id: u64, backup: Option<String>) -> CliR
         let node = ask(&target.via, ControlRequest::Node)?;
         let mut problems = node["health"]["problems"].as_array().into_iter().flatten();
         let problem = problems.find(|problem| problem["group_id"] == group_id);
-        if let Some(message) = problem.map(|it| text(&it["message"])).filter(|it| *it != shown) {
+        if let Some(message) = problem.map(|it| text(&it["message"])).filter(|it| *it != last) {
             explain(target.json, message);
-            shown = message.to_string();
+            last = message.to_string();
         }
     }
 }

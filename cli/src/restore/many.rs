@@ -5,18 +5,17 @@ use std::collections::BTreeMap;
 
 use libraft::Code;
 use libraft::catalog::{BackupSelection, CatalogRequest, GroupSpec, RestoreAction};
-use libraft::internals::control;
 use serde_json::{Value, json};
 
-use super::begin::{begin, confirm_old_cluster_is_gone};
-use super::passed_over;
+use super::begin::{begin, check_old_group_is_silent, confirm_old_cluster_is_gone, waiting};
+use super::{RestoreArguments, find, newest, passed_over};
 use crate::ask::{ask, each_group};
 use crate::batch;
 use crate::catalog::client::CatalogClient;
 use crate::catalog::short_data;
 use crate::failure::CheckResult;
 use crate::result::CliResult;
-use crate::target::{GroupTarget, NodeTarget};
+use crate::target::GroupTarget;
 use crate::text::{age_of, explain, listed, number, shown, size, some_of, table, text, utc};
 
 /// How many groups are restored at a time.
@@ -26,6 +25,8 @@ const CONCURRENCY: usize = 64;
 #[derive(Default)]
 struct RestorePlan {
     due: Vec<DueRestore>,
+    /// Those of `due` that the program has started, and whose backup an earlier restore has chosen.
+    chosen: Vec<u64>,
     existing: Vec<u64>,
     /// Those of `existing` that the program has started, and that began without a backup.
     begun_empty: Vec<u64>,
@@ -51,12 +52,11 @@ struct DueRestore {
 
 /// Restores all groups of the catalog, if there is one, and those of this node that have not
 /// formed.
-pub fn all(target: &NodeTarget, before_seconds: Option<u64>, yes: bool) -> CliResult<()> {
+pub fn all(restore: &RestoreArguments) -> CliResult<()> {
+    let target = &restore.group.target;
     let catalog = CatalogClient::find(&target.via)?;
     let mut plan = match &catalog {
-        Some(catalog) => {
-            RestorePlan::of(catalog, BackupSelection::Newest { group_id: None, before_seconds })?
-        }
+        Some(catalog) => RestorePlan::of(catalog, newest(None, restore.before))?,
         None => RestorePlan::default(),
     };
     let catalog_id =
@@ -76,15 +76,18 @@ pub fn all(target: &NodeTarget, before_seconds: Option<u64>, yes: bool) -> CliRe
             }
             continue;
         }
-        let find = control::ControlRequest::Restorable { group_id, backup: None, before_seconds };
-        match ask(&target.via, find) {
+        let (chosen, _) = waiting(target, group_id)?;
+        if chosen.is_some() {
+            plan.chosen.push(group_id);
+        }
+        match ask(&target.via, find(group_id, chosen, restore.before)) {
             Ok(backup) => plan.due.push(DueRestore::of_program(group_id, backup)),
             Err(error) => {
                 plan.failures.insert(group_id, error.to_string());
             }
         }
     }
-    plan.run(target, catalog.as_ref(), yes)
+    plan.run(restore, catalog.as_ref())
 }
 
 /// The catalog and the id, unless the target is a group that the program has started itself.
@@ -105,14 +108,13 @@ pub fn in_catalog(group: &GroupTarget) -> CliResult<Option<(CatalogClient, u64)>
 
 /// Restores the group that `selection` names.
 pub fn one(
-    target: &NodeTarget,
+    restore: &RestoreArguments,
     catalog: &CatalogClient,
     selection: BackupSelection,
-    yes: bool,
 ) -> CliResult<()> {
     let plan = RestorePlan::of(catalog, selection)?;
     let why = if !plan.due.is_empty() || !plan.failures.is_empty() {
-        return plan.run(target, Some(catalog), yes);
+        return plan.run(restore, Some(catalog));
     } else if !plan.existing.is_empty() {
         "the group exists, and is left as it is"
     } else if !plan.only_later.is_empty() {
@@ -185,7 +187,15 @@ impl DueRestore {
     }
 
     /// Returns when the group serves.
-    fn restore(&self, target: &NodeTarget, catalog: Option<&CatalogClient>) -> CliResult<()> {
+    fn restore(
+        &self,
+        restore: &RestoreArguments,
+        catalog: Option<&CatalogClient>,
+    ) -> CliResult<()> {
+        let target = &restore.group.target;
+        if !restore.force && !self.backup.is_null() {
+            check_old_group_is_silent(target, self.group_id)?;
+        }
         if let Some((request, catalog)) = self.request.as_ref().zip(catalog) {
             return catalog.call(request).map(drop);
         }
@@ -197,7 +207,7 @@ impl RestorePlan {
     fn of(catalog: &CatalogClient, selection: BackupSelection) -> CliResult<RestorePlan> {
         let request = match selection {
             BackupSelection::Named { .. } => CatalogRequest::Override,
-            BackupSelection::Newest { .. } => CatalogRequest::Restore,
+            _ => CatalogRequest::Restore,
         };
         let mut plan = RestorePlan::default();
         for (group_id, action) in catalog.plan_restore(selection)? {
@@ -229,20 +239,16 @@ impl RestorePlan {
         Ok(plan)
     }
 
-    fn run(
-        mut self,
-        target: &NodeTarget,
-        catalog: Option<&CatalogClient>,
-        yes: bool,
-    ) -> CliResult<()> {
+    fn run(mut self, restore: &RestoreArguments, catalog: Option<&CatalogClient>) -> CliResult<()> {
+        let target = &restore.group.target;
         self.describe(|line| explain(target.json, line));
         for warning in self.due.iter().filter_map(|due| passed_over(target, &due.backup)) {
             explain(target.json, &warning);
         }
         if !self.due.is_empty() {
-            confirm_old_cluster_is_gone(target, yes, "restore")?;
+            confirm_old_cluster_is_gone(target, restore.yes, "restore")?;
         }
-        let restored = self.carry_out(target, catalog)?;
+        let restored = self.carry_out(restore, catalog)?;
         let verdict = self.verdict(restored.len());
         let RestorePlan { existing, only_later, deleted, leftover, elsewhere, failures, .. } = self;
         if target.json {
@@ -298,6 +304,7 @@ impl RestorePlan {
         let fewer: Vec<u64> = fewer.map(|due| due.group_id).collect();
         let remarks = [
             (&fewer, "Fewer voters than before, since the catalog has no more nodes"),
+            (&self.chosen, "Already begun with the backup that is shown (--group chooses another)"),
             (&self.existing, "Left as they are, since they exist"),
             (&self.only_later, "Left out, since their backups are later, or of a deleted group"),
             (&self.deleted, "Left out, since they were deleted (--backup restores such a group)"),
@@ -315,10 +322,10 @@ impl RestorePlan {
     /// Returns the groups that serve now. One that fails stops no other.
     fn carry_out(
         &mut self,
-        target: &NodeTarget,
+        restore: &RestoreArguments,
         catalog: Option<&CatalogClient>,
     ) -> CliResult<Vec<u64>> {
-        let work = |due: &DueRestore| match due.restore(target, catalog) {
+        let work = |due: &DueRestore| match due.restore(restore, catalog) {
             Ok(()) => Ok("restored".to_string()),
             Err(error) => Err(error.to_string()),
         };

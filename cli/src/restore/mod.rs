@@ -13,8 +13,8 @@ use crate::ask::{ask, ask_leader, group_id};
 use crate::backups::NodeArchive;
 use crate::result::CliResult;
 use crate::target::{GroupTarget, NodeTarget};
-use crate::text::{age_of, explain, number, parse_utc, size, text, utc};
-use begin::{begin, confirm_old_cluster_is_gone};
+use crate::text::{age_of, explain, number, parse_time, size, text, utc};
+use begin::{begin, check_old_group_is_silent, confirm_old_cluster_is_gone};
 
 #[derive(Args)]
 pub struct RestoreArguments {
@@ -26,41 +26,42 @@ pub struct RestoreArguments {
     /// The name of the backup; by default the newest
     #[arg(long, value_name = "NAME")]
     pub backup: Option<String>,
-    /// Use the newest backup up to the end of this second, in UTC: "2027-01-31 23:59:59"
-    #[arg(long, value_name = "TIME", value_parser = parse_utc, conflicts_with = "backup")]
+    /// Stop just before this time: "2027-01-31 23:59:59" in UTC, or 2027-01-31T23:59:59.5+01:00
+    #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "backup")]
     pub before: Option<u64>,
     /// Stop after the entry with this index
     ///
     /// It is of the newest formation, which may be of a deleted group, or of the chain of --backup.
     #[arg(long, value_name = "INDEX", conflicts_with = "before")]
     pub index: Option<u64>,
+    /// Restore although the old group has added a backup since this one began to wait
+    #[arg(long)]
+    pub force: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     pub yes: bool,
 }
 
 pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
-    let RestoreArguments { group, all, backup, before, index, yes } = restore;
+    let RestoreArguments { group, all, backup, before, index, force, yes } = restore;
     let name_in = |group_id: u64| match (backup, index) {
         (_, None) => backup.clone(),
         (Some(backup), Some(index)) => Some(format!("{backup}@{index}")),
         (None, Some(index)) => Some(format!("{group_id}@{index}")),
     };
     if *all {
-        return many::all(&group.target, *before, *yes);
+        return many::all(restore);
     }
     if let Some((catalog, group_id)) = many::in_catalog(group)? {
         let selection = match name_in(group_id) {
             Some(backup) => BackupSelection::Named { group_id, backup },
-            None => BackupSelection::Newest { group_id: Some(group_id), before_seconds: *before },
+            None => newest(Some(group_id), *before),
         };
-        return many::one(&group.target, &catalog, selection, *yes);
+        return many::one(restore, &catalog, selection);
     }
     let target = &group.target;
     let group_id = unformed_group(group)?;
-    let find =
-        ControlRequest::Restorable { group_id, backup: name_in(group_id), before_seconds: *before };
-    let backup = ask(&target.via, find)?;
+    let backup = ask(&target.via, find(group_id, name_in(group_id), *before))?;
     let name = text(&backup["name"]);
     explain(target.json, &format!("Group {group_id} will begin with {name}."));
     explain(
@@ -71,6 +72,9 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
         explain(target.json, &warning);
     }
     confirm_old_cluster_is_gone(target, *yes, "restore")?;
+    if !force {
+        check_old_group_is_silent(target, group_id)?;
+    }
     begin(target, group_id, Some(name.to_string()))?;
     if target.json {
         println!("{backup}");
@@ -80,7 +84,22 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
     Ok(())
 }
 
-pub fn start_empty(group: &GroupTarget, yes: bool) -> CliResult<()> {
+/// Asks for the backup with a name, or else for the last point before a time, or the newest.
+fn find(group_id: u64, backup: Option<String>, before_ms: Option<u64>) -> ControlRequest {
+    match (backup, before_ms) {
+        (None, Some(before_ms)) => ControlRequest::RestorableBefore { group_id, before_ms },
+        (backup, _) => ControlRequest::Restorable { group_id, backup, before_seconds: None },
+    }
+}
+
+fn newest(group_id: Option<u64>, before_ms: Option<u64>) -> BackupSelection {
+    match before_ms {
+        Some(before_ms) => BackupSelection::Before { group_id, before_ms },
+        None => BackupSelection::Newest { group_id, before_seconds: None },
+    }
+}
+
+pub fn start_empty(group: &GroupTarget, force: bool, yes: bool) -> CliResult<()> {
     let target = &group.target;
     let in_catalog = many::in_catalog(group)?;
     let (group_id, creation) = match in_catalog {
@@ -90,6 +109,9 @@ pub fn start_empty(group: &GroupTarget, yes: bool) -> CliResult<()> {
     let consequence = "Its backups stay in the archive, but will no longer be the newest";
     explain(target.json, &format!("Group {group_id} will begin without any data. {consequence}."));
     confirm_old_cluster_is_gone(target, yes, "empty")?;
+    if !force {
+        check_old_group_is_silent(target, group_id)?;
+    }
     match creation {
         Some((request, catalog)) => {
             catalog.call(&request)?;

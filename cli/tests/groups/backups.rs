@@ -37,7 +37,7 @@ fn all_groups_of_a_catalog_are_backed_up_from_a_node_that_runs_none_of_them() {
     cluster.close(3);
     let output = cluster.until(1, "backup --all", "1 of 2 groups were not backed up");
     assert!(output.contains("the state of group 10") && output.contains("group 11 has failed"));
-    cluster.raftctl(1, "backups remove 11 --yes");
+    cluster.raftctl(1, "backups remove 11 --yes --force");
     assert!(group_ids(&cluster.json(1, "backups list")).iter().all(|id| *id == 10));
 }
 

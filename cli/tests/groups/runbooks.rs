@@ -157,8 +157,10 @@ fn backups_resume_when_their_archive_is_back() {
     let name = listed.split_whitespace().find(|word| word.contains('/')).expect("it has a name");
     let (chain, _) = name.rsplit_once('/').expect("it is in a chain");
     let remove = format!("backups remove {chain}");
-    assert!(operator.cluster.refused(1, &remove).contains("nothing was removed"));
+    assert!(operator.cluster.refused(1, &remove).contains("has the newest backup"));
     operator.evidence.typed.insert(shape(&remove));
+    let remove = format!("{remove} --force");
+    assert!(operator.cluster.refused(1, &remove).contains("nothing was removed"));
     operator.types(1, &format!("{remove} --yes"), "");
     operator.types(1, "backup --all", "");
     operator.types(1, "backups verify", "every backup can be restored");

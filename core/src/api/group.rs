@@ -369,19 +369,30 @@ impl Group {
     /// backup is durable. Any replica will do: like a linearizable read, the backup includes every
     /// entry that was committed before the call. It writes only the entries since the last backup,
     /// unless they outweigh the state or the log no longer has them. If there are none, the call
-    /// returns that backup. An archive may hold backups of many groups. See [`crate::backup`].
+    /// returns that backup. It begins a new chain unless the archive lists all that a restore
+    /// needs. An archive may hold backups of many groups. See [`crate::backup`].
     ///
     /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader;
-    /// `InvalidArgument` if the group's newest backup is of another cluster or of a later
-    /// formation; those of [`Group::take_snapshot`] and of the archive. A failed backup does not
-    /// harm the group, and the next one resumes from what the archive has.
+    /// `InvalidArgument` if the newest backup is of another cluster, of a later formation, or of an
+    /// unrelated group with this id; those of [`Group::take_snapshot`] and of the archive. A failed
+    /// backup does not harm the group, and the next one resumes from what the archive has.
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
+        self.back_up(archive, false)
+    }
+
+    /// If it `reads_back`, it succeeds only once it has read all that a restore needs.
+    pub(super) fn back_up(
+        &self,
+        archive: Arc<dyn Storage>,
+        reads_back: bool,
+    ) -> Pending<'_, Backup> {
         Pending::new(move |Callback { deliver, .. }| {
             self.check_not_witness()?;
             let node = self.node.clone();
             let handle = self.handle.clone();
-            let back_up =
-                move |read: Result<_>| node.back_up(handle, archive, read.map(drop), deliver);
+            let back_up = move |read: Result<_>| {
+                node.back_up(handle, archive, reads_back, read.map(drop), deliver)
+            };
             self.submit_read(None, Callback::quick(back_up))
         })
         .completing_on(self.timers())

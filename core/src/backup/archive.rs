@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use super::listing::ArchiveListing;
-use super::names::{ArchiveObject, BackupChain, BackupPath, ROOT};
+use super::names::{ArchiveObject, BackupChain, BackupPath, ROOT, admission_id};
 use super::objects::ChainObjects;
 use super::point::gap;
+use super::time::last_before;
 use super::{Backup, Proceed, RestorePoint};
 use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::printable::{NAME_BYTES_MAX, printable};
@@ -53,9 +54,23 @@ impl<'a> Archive<'a> {
 
     /// The ids of the groups that have backups, deleted or not, in order.
     pub fn groups(&self) -> Result<Vec<GroupId>> {
+        Ok(self.newest_names()?.into_keys().collect())
+    }
+
+    /// The same, each with the name of its newest backup, unless that was deleted.
+    pub(crate) fn newest_names(&self) -> Result<BTreeMap<GroupId, Option<String>>> {
         let mut listings = self.listings()?;
         listings.retain(|_, it| it.paths().next().is_some() || it.misnamed().is_some());
-        Ok(listings.into_keys().flatten().collect())
+        let name_in = |listing: ArchiveListing| listing.newest().map(|path| path.to_string());
+        Ok(listings.into_iter().filter_map(|(id, it)| Some((id?, name_in(it)))).collect())
+    }
+
+    /// The name of a backup that the same undeleted formation has added after the one with `name`.
+    pub(crate) fn added_after(&self, name: &str) -> Result<Option<String>> {
+        let Some(path) = BackupPath::parse(name) else { return Ok(None) };
+        let listing = self.listing(path.chain.group_id)?;
+        let newest = listing.undeleted().rfind(|it| it.chain.formation == path.chain.formation);
+        Ok(newest.filter(|newest| *newest > path).map(|newest| newest.to_string()))
     }
 
     /// The backups of a group id, oldest first. One that cannot be read is an error in the list.
@@ -64,7 +79,7 @@ impl<'a> Archive<'a> {
     }
 
     /// What can be restored of one group id or of all, oldest first. A gap, a damaged manifest and
-    /// an object that does not belong there are errors in the list.
+    /// one that has lost its name are errors in the list.
     pub fn spans(&self, group_id: Option<GroupId>) -> Result<Vec<Result<BackupSpan>>> {
         let listings = match group_id {
             Some(group_id) => vec![self.listing(group_id)?],
@@ -91,17 +106,27 @@ impl<'a> Archive<'a> {
     /// The newest backup of a group id that is not of a deleted generation. With `before_seconds`,
     /// the newest one that was made no later than that. If it follows a gap, or its manifest is
     /// damaged, the call fails: it never returns an older backup instead. With keys, it also fails
-    /// for a backup that is not encrypted.
+    /// for a backup that is not encrypted. If a clock has gone back, so that the time is ambiguous,
+    /// it fails with `InvalidArgument`.
     pub fn newest(&self, group_id: GroupId, before_seconds: Option<u64>) -> Result<Option<Backup>> {
+        let listing = self.intact_listing(group_id)?;
+        let newest = match before_seconds {
+            None => listing.newest(),
+            Some(seconds) => {
+                let paths = Vec::from_iter(listing.undeleted());
+                last_before(&paths, seconds.saturating_add(1), u64::MAX)?
+            }
+        };
+        newest.map(|path| self.backup_at(&listing, path, path.index)).transpose()
+    }
+
+    /// Fails if a manifest has lost its name, since that may be the one to choose.
+    pub(super) fn intact_listing(&self, group_id: GroupId) -> Result<ArchiveListing> {
         let listing = self.listing(group_id)?;
-        if let Some(name) = listing.misnamed() {
-            return Err(self.stray(name));
+        match listing.misnamed() {
+            Some(name) => Err(self.stray(name)),
+            None => Ok(listing),
         }
-        let is_early =
-            |path: &BackupPath| before_seconds.is_none_or(|it| path.made_at_seconds <= it);
-        let Some(newest) = listing.undeleted().rfind(is_early) else { return Ok(None) };
-        self.check_authentic(newest.chain)?;
-        Ok(Some(RestorePoint::of(*self, &listing, newest)?.backup().clone()))
     }
 
     /// The backup with this [name](Backup::name). Fails with `NotFound` if there is none.
@@ -161,6 +186,12 @@ impl<'a> Archive<'a> {
         self.storage.sync()
     }
 
+    /// Notes durably that a formation may add its backups to those of an unrelated group with its
+    /// id. They then are the newest, and the others stay.
+    pub fn admit(&self, group_id: GroupId, formation: Uuid) -> Result<()> {
+        self.acknowledge(group_id, admission_id(formation))
+    }
+
     /// Whether a group id has a backup, intact or not, that is not of a deleted generation.
     pub fn has_backups(&self, group_id: GroupId) -> Result<bool> {
         let listing = self.listing(group_id)?;
@@ -202,6 +233,15 @@ impl<'a> Archive<'a> {
         Ok(self.folder(folder)?.paths().count())
     }
 
+    /// Whether [`remove`](Archive::remove) would take the newest chain of a group that is not
+    /// deleted. It has the same errors.
+    pub fn has_newest(&self, folder: &str) -> Result<bool> {
+        let chains = Vec::from_iter(self.folder(folder)?.chains());
+        let listing = self.listing(chains[0].group_id)?;
+        let mut newest = listing.newest().into_iter().chain(listing.newest_state());
+        Ok(newest.any(|path| chains.contains(&path.chain)))
+    }
+
     fn folder(&self, folder: &str) -> Result<ArchiveListing> {
         if let Some(BackupPath { chain, .. }) = BackupPath::parse(folder) {
             let message =
@@ -222,6 +262,7 @@ impl<'a> Archive<'a> {
     /// The increments go first and the blocks last, so that an interruption leaves no backup
     /// without what it needs. The next pass finds any manifest that was stored meanwhile.
     pub(super) fn remove_chain(&self, chain: BackupChain, proceed: Proceed) -> Result<()> {
+        tracing::info!(group = chain.group_id, %chain, "a chain of backups is being removed");
         for _ in 0..REMOVAL_PASSES_MAX {
             let listing = self.listing(chain)?;
             if listing.chains().next().is_none() {

@@ -7,6 +7,7 @@
 use super::listing::ArchiveListing;
 use super::names::{BackupChain, BackupPath};
 use super::{Archive, BackupManifest, ChainTip};
+use crate::replica::Membership;
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, GroupId, Index, Uuid};
@@ -33,12 +34,15 @@ impl BackupBaseline {
         damaged: Option<BackupChain>,
     ) -> Result<BackupBaseline> {
         let listing = archive.listing(group_id)?;
-        let read = |path: BackupPath| match archive.objects(path.chain)?.manifest(path) {
-            Err(error) if matches!(error.code, Code::Corrupted | Code::NotFound) => {
-                tracing::warn!(group = group_id, %error, "a backup is not relied on");
-                Ok(None)
+        let read = |path: BackupPath| {
+            let objects = archive.objects(path.chain)?;
+            match objects.manifest(path) {
+                Err(error) if error.code == Code::NotFound || objects.is_unusable(&error) => {
+                    tracing::warn!(group = group_id, %error, "a backup is not relied on");
+                    Ok(None)
+                }
+                manifest => manifest.map(Some),
             }
-            manifest => manifest.map(Some),
         };
         let paths = listing.undeleted().rev().take_while(|path| Some(path.chain) != damaged);
         let readable = paths.filter_map(|path| read(path).transpose()).next().transpose()?;
@@ -71,8 +75,13 @@ impl BackupBaseline {
     }
 
     /// Refuses a backup at `index` that a restore would pass over, or that would take the place of
-    /// a newer one.
-    pub(crate) fn check(&self, formation: Uuid, index: Index) -> Result<()> {
+    /// a newer one, or of those of an unrelated group.
+    pub(crate) fn check(
+        &self,
+        formation: Uuid,
+        index: Index,
+        membership: &Membership,
+    ) -> Result<()> {
         if self.listing.is_deleted(generation_of(formation)) {
             let message = "the archive notes this generation of the group as deleted, and a \
                            recovery has brought it back: copy what you need, and delete it";
@@ -80,12 +89,13 @@ impl BackupBaseline {
         }
         let chains = self.listing.chains().filter(|chain| chain.formation == formation);
         let own = chains.filter_map(|chain| self.listing.manifests(chain).next_back()).max();
-        let (Some(own), Some(newest)) = (own, self.listing.newest()) else { return Ok(()) };
+        let Some(newest) = self.listing.newest() else { return Ok(()) };
+        let Some(own) = own else { return self.check_successor(formation, membership, newest) };
         if own.chain.formation_number < newest.chain.formation_number {
             let message = format!(
                 "a later formation of the group has been backed up into the archive, so this one \
                  has been replaced: stop it. If it is the one to keep, use another archive, or stop \
-                 the other one and run `raftctl backups remove {}`",
+                 the other one and run `raftctl backups remove --force {}`",
                 newest.chain.formation_folder()
             );
             return Err(Error::rejected(Code::InvalidArgument, message));
@@ -99,6 +109,34 @@ impl BackupBaseline {
             return Err(Error::rejected(Code::Busy, message));
         }
         Ok(())
+    }
+
+    /// Refuses the first backup of a formation, unless it follows that of `newest`.
+    fn check_successor(
+        &self,
+        formation: Uuid,
+        membership: &Membership,
+        newest: BackupPath,
+    ) -> Result<()> {
+        let mut recovered = membership.predecessors().peekable();
+        let is_successor = match recovered.peek() {
+            // A restore or `start-empty` has begun it.
+            None => membership.has_predecessor,
+            Some(_) => recovered.any(|formation| self.listing.newest_of(formation).is_some()),
+        };
+        let is_given_up =
+            self.listing.is_admitted(formation) || self.listing.precedes_deleted_group(newest);
+        if is_successor || is_given_up {
+            return Ok(());
+        }
+        let message = format!(
+            "the archive has the backups of another group with this id, up to {newest}, and this \
+             group was not restored from them. If it has begun empty by mistake, delete it or \
+             empty its nodes, and restore. To keep it in place of the other, run `raftctl backups \
+             supersede --group {}`",
+            self.group_id
+        );
+        Err(Error::rejected(Code::InvalidArgument, message))
     }
 
     /// The end of the newest chain, and its last backup, if it is of this formation and key,

@@ -29,7 +29,7 @@ const INCREMENT_BYTES: usize = 8 << 20;
 const STREAM_BYTES_MAX: u64 = 64 << 20;
 /// A block up to this size is stored in its manifest, which saves a put and a sync.
 const INLINE_BYTES_MAX: usize = 256 << 10;
-/// A restore reads the increments of a chain one after the other.
+/// A restore needs a request for each increment.
 const INCREMENTS_MAX: u32 = 10_000;
 /// What an increment weighs at least: the space of a small file.
 const INCREMENT_WEIGHT_MIN_BYTES: u64 = 4 << 10;
@@ -57,6 +57,10 @@ pub(crate) struct ChainTip {
     /// How many backups the chain has, and what its increments weigh.
     count: u32,
     increments_bytes: u64,
+    /// See [`BackupManifest::chain_blocks`].
+    chain_blocks: Vec<u32>,
+    /// The last backup.
+    last: BackupPath,
 }
 
 /// What came of an attempt to add to a chain.
@@ -75,13 +79,13 @@ fn has_effects_level(point: &SnapshotPoint) -> bool {
 impl ChainTip {
     /// The end of a chain whose full backup at `point` this member has begun to write.
     pub(super) fn begin(
-        chain: BackupChain,
+        path: BackupPath,
         origin: BackupOrigin,
         point: &SnapshotPoint,
         listed_count: usize,
     ) -> ChainTip {
         ChainTip {
-            chain,
+            chain: path.chain,
             origin,
             state_index: point.index,
             has_effects_level: has_effects_level(point),
@@ -93,6 +97,8 @@ impl ChainTip {
             last_entry_crc: None,
             count: 1,
             increments_bytes: 0,
+            chain_blocks: Vec::new(),
+            last: path,
         }
     }
 
@@ -115,6 +121,8 @@ impl ChainTip {
             last_entry_crc: last.last_entry_crc,
             count: listing.manifests(state.path.chain).count() as u32,
             increments_bytes: last.increments_bytes,
+            chain_blocks: last.chain_blocks.clone(),
+            last: last.path,
         }
     }
 
@@ -154,36 +162,14 @@ impl ChainTip {
         })
     }
 
-    /// Moves to the chain's end in the archive, if the log continues it from there. Other backups
-    /// may have added entries that the log has since dropped.
-    pub(crate) fn catch_up(
-        &mut self,
-        archive: Archive,
-        listing: &ArchiveListing,
-        log: &AppliedLog,
-    ) -> Result<()> {
-        let Some(last) = listing.steps(self.chain, Index::MAX).pop() else { return Ok(()) };
-        if last.index <= self.index || self.chain.key_id != archive.key_id() {
-            return Ok(());
-        }
-        let last = match archive.objects(self.chain)?.manifest(last) {
-            Err(error) if matches!(error.code, Code::Corrupted | Code::NotFound) => return Ok(()),
-            manifest => manifest?,
-        };
-        let mut further = self.clone();
-        further.move_past(&last);
-        if further.is_in(log)? {
-            *self = further;
-        }
-        Ok(())
-    }
-
     fn move_past(&mut self, backup: &BackupManifest) {
         self.index = backup.path.index;
         self.term = backup.snapshot.point.term;
         self.last_entry_crc = backup.last_entry_crc;
         self.count = self.count.saturating_add(1);
         self.increments_bytes = backup.increments_bytes;
+        self.chain_blocks.clone_from(&backup.chain_blocks);
+        self.last = backup.path;
     }
 
     /// Adds the entries up to `through`, unless none of them is a change. Each increment is durable
@@ -219,8 +205,11 @@ impl ChainTip {
             if log.membership.feature_level < FEATURE_LEVEL_INCREMENTS {
                 return Ok(Extension::NeedsState);
             }
+            if added.is_empty() && self.is_lost(objects)? {
+                return Ok(Extension::NeedsState);
+            }
             let manifest = self.store(objects, log, &entries, made_at_seconds)?;
-            if let Err(error) = objects.verify(manifest.path, proceed) {
+            if let Err(error) = objects.verify(manifest.path, &mut 0, proceed) {
                 // A restore would stop at it, although the next attempt stores the same entries.
                 if error.code == Code::Corrupted {
                     objects.remove_manifest(manifest.path)?;
@@ -231,6 +220,19 @@ impl ChainTip {
             added.push(BackupManifest { inline_block: Bytes::new(), ..manifest });
         }
         Ok(Extension::Complete(added))
+    }
+
+    /// Whether the last backup is gone: the chain was removed, or its disk is not mounted.
+    fn is_lost(&self, objects: ChainObjects) -> Result<bool> {
+        if self.full_bytes.is_none() {
+            return Ok(false);
+        }
+        let Err(error) = objects.manifest(self.last) else { return Ok(false) };
+        if error.code != Code::NotFound && !objects.is_unusable(&error) {
+            return Err(error);
+        }
+        tracing::warn!(group = self.chain.group_id, %error, "a chain cannot be continued");
+        Ok(true)
     }
 
     fn store(
@@ -246,6 +248,7 @@ impl ChainTip {
         let mut blocks = Vec::new();
         let mut inline_block = Bytes::new();
         let mut written_bytes = 0;
+        let mut chain_blocks = self.chain_blocks.clone();
         for content in stream.chunks(INCREMENT_BYTES) {
             let block = Block::of(content);
             let frame = compress(content);
@@ -254,6 +257,9 @@ impl ChainTip {
                 inline_block = Bytes::copy_from_slice(object);
             } else {
                 objects.put_block(&block.hash, object)?;
+                if log.membership.feature_level >= FEATURE_LEVEL_EFFECTS {
+                    chain_blocks.push(objects.block_id(&block.hash));
+                }
             }
             written_bytes += object.len() as u64;
             blocks.push(block);
@@ -276,7 +282,7 @@ impl ChainTip {
             after: Some(self.index),
             number: self.full_bytes.map_or(0, |_| self.count.saturating_add(1)),
             made_at_seconds,
-            id: crc32c::crc32c(&objects.block_name(&blocks[0].hash).0),
+            id: objects.block_id(&blocks[0].hash),
         };
         let blocks = Arc::new(blocks);
         let manifest = BackupManifest {
@@ -288,6 +294,7 @@ impl ChainTip {
             written_bytes,
             full_bytes: self.full_bytes.unwrap_or(0),
             increments_bytes: self.increments_bytes + stream_bytes.max(INCREMENT_WEIGHT_MIN_BYTES),
+            chain_blocks,
         };
         objects.put_manifest(&manifest)?;
         objects.sync()?;

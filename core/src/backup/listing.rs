@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::names::{ArchiveObject, BackupChain, BackupPath, resembles_manifest};
+use super::names::{
+    ArchiveObject, BackupChain, BackupPath, admission_id, file_of, resembles_manifest,
+};
 use crate::snapshot::block::BlockHash;
-use crate::types::charter::Generation;
+use crate::types::charter::{Generation, with_generation};
 use crate::types::ids::{Index, Uuid};
 
 /// The objects of one group id, or of one of its folders.
@@ -17,7 +19,7 @@ pub(crate) struct ArchiveListing {
     /// The generations that are noted as deleted.
     deleted: BTreeSet<Generation>,
     acknowledged: BTreeSet<Uuid>,
-    /// The names that an archive does not use.
+    /// The manifests that have lost their names. Any other file that is not ours is ignored.
     strays: Vec<String>,
     object_count: usize,
 }
@@ -39,6 +41,15 @@ impl FromIterator<String> for ArchiveListing {
         let mut listing = ArchiveListing::default();
         for name in names {
             listing.add(name);
+        }
+        if !listing.strays.is_empty() {
+            // The name of a copy begins with that of its original.
+            let files =
+                BTreeSet::from_iter(listing.paths().map(|it| file_of(&it.to_string()).to_string()));
+            listing.strays.retain(|name| {
+                let file = file_of(name).to_string();
+                files.range(..=file.clone()).next_back().is_none_or(|it| !file.starts_with(it))
+            });
         }
         for chain in Vec::from_iter(listing.chains()) {
             let (_, unreachable) = listing.spans(chain);
@@ -67,7 +78,8 @@ impl ArchiveListing {
             Some(ArchiveObject::Acknowledgement(_, formation)) => {
                 self.acknowledged.insert(formation);
             }
-            None => self.strays.push(name),
+            None if resembles_manifest(&name) => self.strays.push(name),
+            None => {}
         }
     }
 
@@ -165,13 +177,21 @@ impl ArchiveListing {
         self.acknowledged.contains(&formation)
     }
 
-    /// Whether a group with this id was created after a backup, and has been deleted since. A
+    pub(super) fn is_admitted(&self, formation: Uuid) -> bool {
+        self.acknowledged.contains(&admission_id(formation))
+    }
+
+    /// Whether a successor was created after a backup, and has been deleted since. A
     /// generation is at least the Unix time of its creation, in milliseconds.
     pub(super) fn precedes_deleted_group(&self, path: BackupPath) -> bool {
         let generation = path.chain.generation();
         let made_at_ms = path.made_at_seconds.saturating_mul(1000);
         let is_later = |deleted: &Generation| *deleted > generation && *deleted >= made_at_ms;
-        generation != 0 && self.deleted.last().is_some_and(is_later)
+        let is_successor = |deleted: &Generation| {
+            self.chains().any(|chain| chain.generation() == *deleted)
+                || self.is_admitted(with_generation(Uuid::NIL, *deleted))
+        };
+        generation != 0 && self.deleted.iter().any(|it| is_later(it) && is_successor(it))
     }
 
     pub(super) fn generation_max(&self) -> Generation {
@@ -185,6 +205,6 @@ impl ArchiveListing {
 
     /// A manifest that has lost its name. It may be that of the newest backup.
     pub(super) fn misnamed(&self) -> Option<&String> {
-        self.strays.iter().find(|name| resembles_manifest(name))
+        self.strays.first()
     }
 }

@@ -53,6 +53,8 @@ pub(crate) struct BackupManifest {
     pub(super) full_bytes: u64,
     /// The size of its increments, up to this one.
     pub(super) increments_bytes: u64,
+    /// The ids of the blocks that those have stored as objects.
+    pub(super) chain_blocks: Vec<u32>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -77,6 +79,8 @@ struct BackupFields {
     inline_block: Bytes,
     #[prost(fixed32, optional, tag = "10")]
     last_entry_crc: Option<u32>,
+    #[prost(fixed32, repeated, tag = "11")]
+    chain_blocks: Vec<u32>,
 }
 
 impl BackupManifest {
@@ -105,6 +109,7 @@ impl BackupManifest {
             written_bytes,
             full_bytes,
             increments_bytes,
+            chain_blocks: Vec::new(),
         }
     }
 
@@ -155,6 +160,7 @@ impl BackupManifest {
             increments_bytes: self.increments_bytes,
             inline_block: self.inline_block.clone(),
             last_entry_crc: self.last_entry_crc,
+            chain_blocks: self.chain_blocks.clone(),
         };
         let version =
             if self.path.is_increment() { FORMAT_VERSION } else { FORMAT_VERSION_OF_STATES };
@@ -246,6 +252,7 @@ impl BackupManifest {
             written_bytes: fields.written_bytes,
             full_bytes: fields.full_bytes,
             increments_bytes: fields.increments_bytes,
+            chain_blocks: fields.chain_blocks,
         })
     }
 }

@@ -26,6 +26,7 @@ mod point;
 mod retention;
 #[cfg(test)]
 mod tests;
+mod time;
 mod verification;
 mod writer;
 
@@ -35,6 +36,7 @@ pub(crate) use increment::{ChainTip, Extension};
 pub(crate) use listing::ArchiveListing;
 pub(crate) use manifest::{BackupManifest, BackupOrigin};
 pub(crate) use names::{BackupChain, BackupPath, ROOT, is_acknowledgement};
+pub(crate) use objects::read_ahead;
 pub(crate) use point::RestorePoint;
 pub(crate) use retention::{Retention, VerificationCache};
 pub use verification::{list, verify};

@@ -53,7 +53,8 @@ pub(super) enum ArchiveObject {
     Block(BackupChain, BlockHash),
     /// The note that this generation of the group is deleted.
     Deletion(GroupId, Generation),
-    /// The note that an operator knows that a recovery has lost entries of this formation.
+    /// The note that an operator knows that a recovery has lost entries of this formation. With an
+    /// [`admission_id`], that a group may follow the earlier backups.
     Acknowledgement(GroupId, Uuid),
 }
 
@@ -101,13 +102,30 @@ pub(crate) fn is_acknowledgement(name: &str) -> bool {
     matches!(ArchiveObject::parse(name), Some(ArchiveObject::Acknowledgement(..)))
 }
 
+/// What stands for a formation in the note that admits it. A catalog knows only the generation of
+/// a group that it is about to create.
+pub(super) fn admission_id(formation: Uuid) -> Uuid {
+    let hash = match generation_of(formation) {
+        0 => blake3::hash(&formation.0),
+        generation => blake3::hash(&generation.to_be_bytes()),
+    };
+    Uuid(std::array::from_fn(|at| hash.as_bytes()[at]))
+}
+
 fn parse_formation(digits: &str) -> Option<Uuid> {
     Some(Uuid(u128::from_str_radix(digits, 16).ok()?.to_be_bytes()))
 }
 
-/// Whether an object that cannot be parsed is probably a manifest that was renamed or moved.
+/// Whether an object that cannot be parsed is probably a manifest that was renamed or moved. The
+/// folders that file servers and tools add begin with a sign, as in `.snapshot`.
 pub(super) fn resembles_manifest(name: &str) -> bool {
-    name.rsplit('/').next().is_some_and(|file| file.starts_with(MANIFEST))
+    let index = file_of(name).strip_prefix(MANIFEST).unwrap_or_default();
+    let is_plain = |part: &str| part.starts_with(char::is_alphanumeric);
+    index.starts_with(|it: char| it.is_ascii_digit()) && name.split('/').all(is_plain)
+}
+
+pub(super) fn file_of(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or(name)
 }
 
 impl BackupChain {
@@ -121,7 +139,7 @@ impl BackupChain {
         format!("{}/{}-{formation:032x}", self.group_id, self.formation_number)
     }
 
-    fn parse(folder: &str) -> Option<BackupChain> {
+    pub(crate) fn parse(folder: &str) -> Option<BackupChain> {
         let mut fields = folder.split(['/', '-']);
         Some(BackupChain {
             group_id: fields.next()?.parse().ok()?,

@@ -1,7 +1,9 @@
 //! Stores and reads the manifests and the blocks of chains, which may be encrypted.
 
+use std::collections::{BTreeSet, VecDeque};
+
 use super::listing::ArchiveListing;
-use super::names::{ArchiveObject, BackupChain, BackupPath};
+use super::names::{ArchiveObject, BackupChain, BackupPath, ROOT};
 use super::{Archive, BackupManifest, Proceed};
 use crate::os::memory::Buffer;
 use crate::security::BackupKey;
@@ -9,7 +11,10 @@ use crate::snapshot::Block;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::compression::unpack;
 use crate::types::error::{Code, Error, Result};
-use crate::types::storage::Storage;
+use crate::types::storage::{BegunGet, Storage};
+
+/// How often a `get` is tried that the storage fails at once.
+const GET_ATTEMPTS: usize = 3;
 
 /// The objects of one chain. It exists only if the chain's key was given.
 #[derive(Clone, Copy)]
@@ -45,9 +50,17 @@ impl<'a> ChainObjects<'a> {
         self.key.map_or(*hash, |key| BlockHash(key.keyed_name(&hash.0)))
     }
 
+    /// What stands for a block in [`BackupManifest::chain_blocks`].
+    pub(super) fn block_id(&self, hash: &BlockHash) -> u32 {
+        crc32c::crc32c(&self.block_name(hash).0)
+    }
+
+    /// Whether the blocks of a backup are listed, and those of the increments before it.
     pub(super) fn has_blocks(&self, listing: &ArchiveListing, manifest: &BackupManifest) -> bool {
+        let ids = BTreeSet::from_iter(listing.blocks(self.chain).map(|it| crc32c::crc32c(&it.0)));
         let mut names = manifest.stored_blocks().iter().map(|it| self.block_name(&it.hash));
         names.all(|name| listing.has_block(self.chain, &name))
+            && manifest.chain_blocks.iter().all(|id| ids.contains(id))
     }
 
     /// `object` is the block, or its compressed form.
@@ -81,9 +94,26 @@ impl<'a> ChainObjects<'a> {
 
     /// **Errors**: `NotFound`; `Corrupted`; `NewerFormat`.
     pub(crate) fn manifest(&self, path: BackupPath) -> Result<BackupManifest> {
+        self.read_manifest(path, None)
+    }
+
+    pub(super) fn begin_manifest(&self, path: BackupPath) -> BegunGet<'a> {
+        self.storage.begin_get(ArchiveObject::Manifest(path).name())
+    }
+
+    pub(crate) fn begin_block(&self, block: &Block) -> BegunGet<'a> {
+        self.storage
+            .begin_get(ArchiveObject::Block(self.chain, self.block_name(&block.hash)).name())
+    }
+
+    pub(super) fn read_manifest(
+        &self,
+        path: BackupPath,
+        begun: Option<BegunGet>,
+    ) -> Result<BackupManifest> {
         let name = ArchiveObject::Manifest(path).name();
         let mut content = Vec::new();
-        if !self.get(&name, &mut content)? {
+        if !self.get(&name, begun, &mut content)? {
             return Err(super::point::not_found(&path.to_string()));
         }
         BackupManifest::decode(&content, path, &self.archive.display(&name))
@@ -97,17 +127,22 @@ impl<'a> ChainObjects<'a> {
         content: &mut Buffer,
     ) -> Result<()> {
         if manifest.inline_block.is_empty() {
-            return self.read_stored_block(block, content);
+            return self.read_stored_block(block, None, content);
         }
         content.reset(manifest.inline_block.len());
         content.extend_from_slice(&manifest.inline_block);
         self.unpack(&ArchiveObject::Manifest(manifest.path).name(), block, content)
     }
 
-    pub(super) fn read_stored_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
+    pub(crate) fn read_stored_block(
+        &self,
+        block: &Block,
+        begun: Option<BegunGet>,
+        content: &mut Buffer,
+    ) -> Result<()> {
         let name = ArchiveObject::Block(self.chain, self.block_name(&block.hash)).name();
         content.reset(block.bytes as usize + BackupKey::OVERHEAD_BYTES);
-        if !self.get(&name, content)? {
+        if !self.get(&name, begun, content)? {
             return Err(self.lost(&name, "is missing"));
         }
         self.unpack(&name, block, content)
@@ -123,8 +158,17 @@ impl<'a> ChainObjects<'a> {
         Ok(())
     }
 
-    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
-        if !self.storage.get(name, content)? {
+    fn get(&self, name: &str, begun: Option<BegunGet>, content: &mut Vec<u8>) -> Result<bool> {
+        let mut found = match begun {
+            Some(begun) => begun(content),
+            None => self.storage.get(name, content),
+        };
+        for _ in 1..GET_ATTEMPTS {
+            if found.as_ref().is_err_and(Error::is_temporary) {
+                found = self.storage.get(name, content);
+            }
+        }
+        if !found? {
             return Ok(false);
         }
         if self.key.is_some_and(|key| !key.open(name, content)) {
@@ -135,14 +179,30 @@ impl<'a> ChainObjects<'a> {
 
     /// Reads a manifest and its blocks. A read that indicates damage is repeated once, since the
     /// read itself may have been at fault.
-    pub(super) fn verify(&self, path: BackupPath, proceed: Proceed) -> Result<()> {
+    ///
+    /// It begins after the first `read_count` blocks, and counts on.
+    pub(super) fn verify(
+        &self,
+        path: BackupPath,
+        read_count: &mut usize,
+        proceed: Proceed,
+    ) -> Result<()> {
         let manifest = twice(|| self.manifest(path))?;
         let mut content = Buffer::default();
-        for block in manifest.snapshot.blocks.iter() {
+        for block in manifest.snapshot.blocks.iter().skip(*read_count) {
             proceed()?;
             twice(|| self.read_block(&manifest, block, &mut content))?;
+            *read_count += 1;
         }
         Ok(())
+    }
+
+    /// Whether a read has failed because of its object, which is damaged, cold or on a bad sector.
+    /// A storage that is away or refuses this node would not answer for any other name either.
+    pub(crate) fn is_unusable(&self, error: &Error) -> bool {
+        let answers = || self.storage.get(&format!("{ROOT}{}/probe", self.chain), &mut Vec::new());
+        error.code == Code::Corrupted
+            || matches!(error.code, Code::Io | Code::PermissionDenied) && answers().is_ok()
     }
 
     pub(super) fn lost(&self, name: &str, what: &str) -> Error {
@@ -154,13 +214,21 @@ impl<'a> ChainObjects<'a> {
     }
 }
 
-/// Whether a failed read may be the fault of that one object, such as a bad sector.
-pub(super) fn is_damage(error: &Error) -> bool {
-    matches!(error.code, Code::Corrupted | Code::Io)
+/// Takes `count` items more than its caller has, so that the reads which they begin overlap.
+pub(crate) fn read_ahead<T>(
+    items: impl Iterator<Item = T>,
+    count: usize,
+) -> impl Iterator<Item = T> {
+    let mut items = items.fuse();
+    let mut taken = VecDeque::new();
+    std::iter::from_fn(move || {
+        taken.extend(items.by_ref().take(count - taken.len()));
+        taken.pop_front()
+    })
 }
 
 fn twice<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
-    read().or_else(|error| if is_damage(&error) { read() } else { Err(error) })
+    read().or_else(|error| if error.code == Code::Corrupted { read() } else { Err(error) })
 }
 
 /// Adds the consequence and the remedy to an error from the archive.

@@ -6,13 +6,16 @@ use raft::eraftpb::Entry;
 use super::increment::read_entries;
 use super::listing::ArchiveListing;
 use super::names::{BackupChain, BackupPath};
-use super::objects::ChainObjects;
+use super::objects::{ChainObjects, read_ahead};
 use super::{Archive, Backup, BackupManifest, Proceed};
 use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::printable::{NAME_BYTES_MAX, printable};
-use crate::replica::Membership;
+use crate::replica::{EntryContent, Membership};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index};
+
+/// How many increments are read at a time.
+const INCREMENTS_AHEAD: usize = 32;
 
 pub(crate) struct RestorePoint<'a> {
     objects: ChainObjects<'a>,
@@ -60,7 +63,7 @@ impl<'a> RestorePoint<'a> {
         RestorePoint::along(archive, listing, path.chain, steps, path.index)
     }
 
-    fn along(
+    pub(super) fn along(
         archive: Archive<'a>,
         listing: &ArchiveListing,
         chain: BackupChain,
@@ -95,23 +98,32 @@ impl<'a> RestorePoint<'a> {
         self.objects
     }
 
+    /// The blocks of the state, and the increments.
+    pub(crate) fn object_count(&self) -> usize {
+        self.state.snapshot.blocks.len() + self.increments.len()
+    }
+
     pub(crate) fn has_entries(&self) -> bool {
         !self.increments.is_empty()
     }
 
     /// Passes the entries after the state to `visit`, those of one increment at a time, with a
-    /// membership that is not older than them.
+    /// membership that is not older than them. `may_repeat` gets each failed read, and how many
+    /// have failed in a row.
     pub(crate) fn read_entries(
         &self,
+        may_repeat: &dyn Fn(&Error, u32) -> bool,
         mut visit: impl FnMut(&[Entry], &Membership) -> Result<()>,
     ) -> Result<()> {
         let mut reached = self.state.path.index;
-        for path in &self.increments {
+        let begun = self.increments.iter().map(|it| (it, Some(self.objects.begin_manifest(*it))));
+        for (path, mut begun) in read_ahead(begun, INCREMENTS_AHEAD) {
             let is_greedy = path.index > self.backup.index && is_on(Bug::RestoreBeyondThePoint);
             let wanted = reached + 1..=if is_greedy { path.index } else { self.backup.index };
             let mut entries = Vec::new();
             let mut read = || {
-                let manifest = self.objects.manifest(*path)?;
+                entries.clear();
+                let manifest = self.objects.read_manifest(*path, begun.take())?;
                 read_entries(self.objects, &manifest, |entry| {
                     if wanted.contains(&entry.index) {
                         entries.push(entry);
@@ -119,7 +131,13 @@ impl<'a> RestorePoint<'a> {
                 })?;
                 Ok(manifest.membership())
             };
-            let membership = read().map_err(|error| ending_at(error, path.chain, reached))?;
+            let mut failures = 1;
+            let membership = loop {
+                match read() {
+                    Err(error) if may_repeat(&error, failures) => failures += 1,
+                    read => break read.map_err(|error| ending_at(error, path.chain, reached))?,
+                }
+            };
             visit(&entries, &membership)?;
             reached = path.index;
         }
@@ -128,8 +146,8 @@ impl<'a> RestorePoint<'a> {
 
     /// Reads all that a restore reads.
     pub(crate) fn verify(&self, proceed: Proceed) -> Result<()> {
-        self.objects.verify(self.state.path, proceed)?;
-        self.read_entries(|_, _| proceed())
+        self.objects.verify(self.state.path, &mut 0, proceed)?;
+        self.read_entries(&|_, _| false, |_, _| proceed())
     }
 }
 
@@ -156,6 +174,8 @@ fn describe(objects: ChainObjects, path: BackupPath, index: Index) -> Result<Bac
         read_entries(objects, &manifest, |entry| {
             if entry.index == index {
                 backup.term = entry.term;
+                let time_ms = EntryContent::of(&entry).time_ms().filter(|time_ms| *time_ms > 0);
+                backup.made_at_seconds = time_ms.map_or(backup.made_at_seconds, |it| it / 1000);
             }
         })?;
         backup.index = index;

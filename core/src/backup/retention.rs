@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::listing::ArchiveListing;
 use super::names::{BackupChain, BackupPath};
-use super::objects::is_damage;
 use super::point::gap;
+use super::time::dated_states;
 use super::{Archive, Proceed};
 use crate::types::error::Result;
 use crate::types::ids::Index;
 
 const DAY_SECONDS: u64 = 86_400;
+/// The time between two backups counts for at most this part of the span.
+const STEPS_MIN: u64 = 10;
 
 /// Which backups are kept: see `retained_backups`, `retained_backup_days` and
 /// `backup_retention_ms`.
@@ -30,6 +32,8 @@ pub(crate) struct VerificationCache {
     states: BTreeMap<BackupPath, bool>,
     /// Up to where the increments of a chain are intact; `None` if a part that they need is not.
     increments: BTreeMap<BackupChain, Option<Index>>,
+    /// The backup whose reading has failed last, and how many of its blocks were intact.
+    interrupted: Option<(BackupPath, usize)>,
 }
 
 impl VerificationCache {
@@ -53,7 +57,9 @@ impl VerificationCache {
             if self.verdict(step) == Some(true) {
                 continue;
             }
-            let verified = objects.verify(step, proceed);
+            let interrupted = self.interrupted.take_if(|(path, _)| *path == step);
+            let mut read_count = interrupted.map_or(0, |(_, count)| count);
+            let verified = objects.verify(step, &mut read_count, proceed);
             match &verified {
                 Ok(()) if step.is_increment() => {
                     self.increments.insert(chain, Some(step.index));
@@ -61,13 +67,13 @@ impl VerificationCache {
                 Ok(()) => {
                     self.states.insert(step, true);
                 }
-                Err(error) if is_damage(error) => {
+                Err(error) if objects.is_unusable(error) => {
                     // The other states of its chain may share the damage.
                     self.states.retain(|other, is_intact| other.chain != chain || !*is_intact);
                     self.states.extend((!step.is_increment()).then_some((step, false)));
                     self.increments.extend(path.is_increment().then_some((chain, None)));
                 }
-                Err(_) => {}
+                Err(_) => self.interrupted = Some((step, read_count)),
             }
             verified?;
         }
@@ -149,7 +155,7 @@ impl Retention {
                     continue;
                 }
                 match verifications.verify(archive, &listing, path, proceed) {
-                    Err(error) if is_damage(&error) => {
+                    Err(error) if verifications.verdict(path) == Some(false) => {
                         tracing::warn!(%error, "the retention does not count a damaged backup");
                     }
                     verified => verified?,
@@ -167,32 +173,47 @@ impl Retention {
         if self.keeps_first {
             kept.extend(paths.first());
         }
+        kept.extend(paths.last());
         let mut indexes = BTreeSet::new();
         let mut days = BTreeSet::new();
         let mut next_day = None;
+        let newest_day = paths.last().map_or(0, |path| path.made_at_seconds / DAY_SECONDS);
         for path in paths.iter().rev() {
             let is_recent = indexes.insert(path.index) && indexes.len() as u64 <= self.backups;
             let day = path.made_at_seconds / DAY_SECONDS;
             // A day to which a wrong clock returns ends more than once.
             let ends_day = next_day.replace(day) != Some(day);
-            days.insert(day);
-            // The day of the newest backup is not over, and does not count.
-            if is_recent || ends_day && days.len() as u64 <= self.days + 1 {
+            if day < newest_day {
+                days.insert(day);
+            }
+            // One day more stays, since one of them may be that of a wrong clock.
+            let is_in_days = self.days > 0 && days.len() as u64 <= self.days + 1;
+            if is_recent || ends_day && is_in_days {
                 kept.insert(*path);
             }
         }
         kept
     }
 
-    /// Those within `span_ms`, and the one before, which has the state at its start. Some that a
-    /// wrong clock has dated earlier do not end it.
+    /// Those within `span_ms`, and the one before, which has the state at its start. A pause and a
+    /// jump of the clock look alike. So each counts for at most one step, and the span is a step
+    /// longer.
     fn span(self, paths: &[BackupPath]) -> &[BackupPath] {
-        let (Some(newest), true) = (paths.last(), self.span_ms > 0) else { return &[] };
-        let start_seconds = newest.made_at_seconds.saturating_sub(self.span_ms.div_ceil(1000));
-        let seconds = start_seconds..=newest.made_at_seconds;
-        let first = paths.iter().take_while(|path| !seconds.contains(&path.made_at_seconds));
-        let earlier = &paths[..first.count()];
-        let before = earlier.iter().rposition(|path| path.made_at_seconds < start_seconds);
-        &paths[before.unwrap_or(0)..]
+        if self.span_ms == 0 {
+            return &[];
+        }
+        let span_seconds = self.span_ms.div_ceil(1000);
+        let step_seconds = span_seconds.div_ceil(STEPS_MIN) as i64;
+        let states = Vec::from_iter(dated_states(paths));
+        let mut age_seconds = 0;
+        let mut first = states.len().saturating_sub(1);
+        for later in (1..states.len()).rev() {
+            if age_seconds <= span_seconds as i64 + step_seconds {
+                first = later - 1;
+            }
+            let step = states[later].seconds.wrapping_sub(states[later - 1].seconds) as i64;
+            age_seconds += step.clamp(-step_seconds, step_seconds);
+        }
+        &paths[states[..first].iter().map(|state| state.paths.len()).sum()..]
     }
 }

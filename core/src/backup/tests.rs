@@ -53,9 +53,10 @@ impl Source {
 
     fn attempt(&self, index: Index) -> Result<Option<Backup>> {
         let baseline = BackupBaseline::read(self.archive(), self.cluster, GROUP, None)?;
-        baseline.check(self.formation, index)?;
         let node = PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) };
         let mut membership = Membership::new(RaftId::new(2));
+        membership.has_predecessor = true;
+        baseline.check(self.formation, index, &membership)?;
         membership.members.push(MemberRecord::new(
             RaftId::FIRST,
             node,
@@ -332,6 +333,17 @@ fn the_backups_of_a_deleted_generation_stay_but_are_never_the_newest() {
 }
 
 #[test]
+fn only_the_deletion_of_a_successor_makes_leftovers_of_earlier_backups() {
+    let source = Source::in_memory().of_generation(5);
+    let archive = source.archive();
+    source.back_up(1);
+    archive.note_deletion(GROUP, 7_000).unwrap();
+    assert!(!archive.has_only_leftovers(GROUP).unwrap());
+    archive.admit(GROUP, source.of_generation(7_000).formation).unwrap();
+    assert!(archive.has_only_leftovers(GROUP).unwrap());
+}
+
+#[test]
 fn another_cluster_is_refused_even_if_the_newest_manifest_is_damaged() {
     let source = Source::in_memory();
     let other = Source { cluster: "other", formation: Uuid([0x99; 16]), ..source.clone() };
@@ -365,11 +377,15 @@ fn no_older_backup_takes_the_place_of_one_that_is_damaged_or_renamed() {
 }
 
 #[test]
-fn a_file_that_is_no_manifest_fails_the_verification_but_not_a_restore() {
+fn files_that_are_not_ours_and_copies_of_ours_are_ignored() {
     let source = Source::in_memory();
     assert_eq!(source.damage(), "the archive has no backup");
-    source.storage.put(&format!("{ROOT}{}/notes", source.back_up(1).chain), b"").unwrap();
-    assert!(source.damage().contains("notes has a name"));
+    let Backup { chain, name, .. } = source.back_up(1);
+    let names = [format!("{chain}/manifest-notes"), format!("{name} (copy)"), ".DS_Store".into()];
+    for name in names.into_iter().chain(["3/.snapshot/manifest-9-1".into()]) {
+        source.storage.put(&format!("{ROOT}{name}"), b"").unwrap();
+    }
+    assert_eq!(source.damage(), "");
     assert_eq!(source.newest(), Some(1));
     for name in ["", "../identity", "3/deleted-1"] {
         assert_eq!(source.archive().describe(name).unwrap_err().code, Code::NotFound);
@@ -409,29 +425,43 @@ fn made_on(days: &[u64]) -> (Source, Vec<Backup>) {
 }
 
 #[test]
-fn a_span_of_time_keeps_the_chain_that_covers_its_start() {
-    for (span_days, kept) in
-        [(1, &[5, 6, 7][..]), (2, &[3, 4, 5, 6, 7]), (6, &[1, 2, 3, 4, 5, 6, 7])]
-    {
-        let (source, _) = made_on(&[100, 101, 102, 103, 105, 106, 107]);
-        source
-            .apply(Retention { span_ms: span_days * 86_400_000, ..Retention::default() })
-            .unwrap();
-        assert_eq!(source.indexes(), kept, "{span_days} days");
+fn a_span_of_time_stays_restorable_and_a_tenth_more_however_a_clock_jumps() {
+    let first_kept = |wrong: std::ops::Range<u64>, error: i64| {
+        let on = |day: u64| day.strict_add_signed(if wrong.contains(&day) { error } else { 0 });
+        let (source, _) = made_on(&Vec::from_iter((1001..=1040).map(on)));
+        source.apply(Retention { span_ms: 20 * 86_400_000, ..Retention::default() }).unwrap();
+        source.indexes()[0]
+    };
+    assert_eq!(first_kept(0..0, 0), 17);
+    for error in [-365, -3, -1, 1, 3, 365] {
+        for wrong in [1040..1041, 1036..1041, 1030..1033, 1001..1025] {
+            let first = first_kept(wrong.clone(), error);
+            assert!((13..=20).contains(&first), "{first}, if {wrong:?} are off by {error}");
+        }
     }
 }
 
 #[test]
-fn a_clock_that_was_wrong_for_a_while_neither_ends_the_span_nor_extends_it() {
-    for (days, kept) in [
-        ([90, 91, 99, 105, 106, 80, 107], &[3, 4, 5, 6, 7][..]),
-        ([90, 91, 99, 105, 106, 107, 80], &[1, 2, 3, 4, 5, 6, 7]),
-        ([900, 91, 99, 105, 106, 107, 107], &[3, 4, 5, 6, 7]),
-    ] {
-        let (source, _) = made_on(&days);
-        source.apply(Retention { span_ms: 3 * 86_400_000, ..Retention::default() }).unwrap();
-        assert_eq!(source.indexes(), kept, "{days:?}");
+fn a_time_that_a_clock_has_shown_twice_is_refused_with_its_indexes() {
+    let before = |days: &[u64], day: u64| {
+        let found = made_on(days).0.archive().before(GROUP, day * 86_400_000, 200 * 86_400_000);
+        found.map(|backup| backup.unwrap().index).map_err(|error| error.message)
+    };
+    for (days, day, from, to) in
+        [([100, 101, 103, 90], 102, 2, 4), ([100, 101, 90, 110], 105, 2, 3)]
+    {
+        let message = before(&days, day).unwrap_err();
+        let indexes = [format!("from index {from} "), format!("to index {to} ")];
+        assert!(indexes.iter().all(|it| message.contains(it)), "{message}");
     }
+    for days in [&[100, 150, 151, 104][..], &[100, 9000, 9001, 104], &[100, 9000]] {
+        assert!(before(days, 102).unwrap_err().contains("from index 1 "), "{days:?}");
+    }
+    assert!(before(&[100, 9000], 201).is_err());
+    assert!(before(&[100, 9000, 101], 201).unwrap_err().contains("has not come yet"));
+    assert_eq!(before(&[100, 103, 150, 104], 102), Ok(1), "the clock was still right");
+    assert_eq!(before(&[100, 90, 110, 120], 115), Ok(3), "the clock is right again");
+    assert_eq!(before(&[100, 9000, 101, 103], 102), Ok(3), "that date is impossible");
 }
 
 #[test]
@@ -450,14 +480,17 @@ fn retained(backups: u64, kept_days: u64, days: &[u64]) -> Vec<Index> {
 
 #[test]
 fn a_retention_keeps_the_chains_of_the_newest_backups_and_of_the_last_one_of_each_day() {
-    let days = [100, 101, 101, 101, 102, 102, 102];
-    assert_eq!(retained(0, 0, &days).len(), 7);
-    assert_eq!(retained(1, 0, &days), [7]);
-    assert_eq!(retained(2, 0, &days), [5, 6, 7]);
-    assert_eq!(retained(0, 1, &days), [3, 4, 7]);
-    assert_eq!(retained(0, 2, &days), [1, 2, 3, 4, 7]);
+    let days = [99, 99, 100, 100, 101, 101, 102, 102, 102];
+    assert_eq!(retained(0, 0, &days).len(), 9);
+    assert_eq!(retained(1, 0, &days), [9]);
+    assert_eq!(retained(2, 0, &days), [7, 8, 9]);
+    assert_eq!(retained(0, 1, &days), [3, 4, 5, 6, 9], "and one day to spare");
+    assert_eq!(retained(0, 2, &days), [1, 2, 3, 4, 5, 6, 9]);
     assert_eq!(retained(0, 1, &[100, 100, 9000]), [1, 2, 3], "age alone removes nothing");
-    assert_eq!(retained(0, 1, &[101, 101, 102, 102, 1]), [3, 4, 5], "the order counts");
+    for wrong in [1, 9000] {
+        assert_eq!(retained(0, 1, &[101, 101, 102, 102, wrong]), [1, 2, 3, 4, 5]);
+        assert_eq!(retained(0, 1, &[101, 101, wrong, wrong, 102])[0], 1);
+    }
 }
 
 #[test]
@@ -470,8 +503,8 @@ fn a_backup_can_be_chosen_by_its_time() {
 
 #[test]
 fn a_damaged_backup_takes_the_place_of_no_intact_one() {
-    for (backups, days) in [(2, 0), (0, 1)] {
-        let (source, made) = made_on(&[98, 99, 100, 100, 101, 101, 102]);
+    for (backups, days, first_days) in [(2, 0, [98, 99, 100, 100]), (0, 1, [98, 98, 99, 100])] {
+        let (source, made) = made_on(&[&first_days[..], &[101, 101, 102]].concat());
         for it in &made[4..6] {
             source.storage.put(&own_block(it), b"rotten").unwrap();
         }

@@ -27,8 +27,8 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
 type NeededBlocks = BTreeMap<(BlockHash, u32), BackupPath>;
 
 impl Archive<'_> {
-    /// Lists all backups, by group and oldest first. A damaged manifest, or an object that does not
-    /// belong there, is an error in the list.
+    /// Lists all backups, by group and oldest first. A manifest that is damaged, or has lost its
+    /// name, is an error in the list.
     pub fn list(&self) -> Result<Vec<Result<Backup>>> {
         Ok(self.listings()?.values().flat_map(|listing| self.describe_all(listing)).collect())
     }
@@ -37,7 +37,7 @@ impl Archive<'_> {
     /// gap, each damaged, renamed or missing object and each chain whose key is missing, and one if
     /// there is no backup. So an empty list means that there are backups, and that each can be
     /// restored. Calls `progress` with the bytes read and the total. Backups that are made or
-    /// removed meanwhile are left out.
+    /// removed meanwhile are left out. An outage of the storage fails the call.
     pub fn verify(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
         let listings = self.listings()?;
         let strays = listings.values().flat_map(ArchiveListing::strays);
@@ -45,7 +45,7 @@ impl Archive<'_> {
         let mut chains = BTreeMap::<BackupChain, (NeededBlocks, Vec<Error>)>::new();
         for listing in listings.values() {
             for chain in BTreeSet::from_iter(listing.paths().map(|path| path.chain)) {
-                chains.insert(chain, self.read_manifests(listing, chain));
+                chains.insert(chain, self.read_manifests(listing, chain)?);
             }
         }
         if chains.is_empty() {
@@ -58,8 +58,11 @@ impl Archive<'_> {
         for (chain, (blocks, mut errors)) in chains {
             for ((hash, bytes), path) in blocks {
                 let block = Block { hash, bytes };
-                let verified = self.objects(chain)?.read_stored_block(&block, &mut content);
-                errors.extend(verified.err().map(|error| ending_before(error, path)));
+                let objects = self.objects(chain)?;
+                match objects.read_stored_block(&block, None, &mut content) {
+                    Err(it) if objects.is_unusable(&it) => errors.push(ending_before(it, path)),
+                    read => read?,
+                }
                 read += u64::from(bytes);
                 progress(read, all);
             }
@@ -75,11 +78,11 @@ impl Archive<'_> {
         &self,
         listing: &ArchiveListing,
         chain: BackupChain,
-    ) -> (NeededBlocks, Vec<Error>) {
+    ) -> Result<(NeededBlocks, Vec<Error>)> {
         let mut blocks = NeededBlocks::new();
         let objects = match self.objects(chain) {
             Ok(objects) => objects,
-            Err(error) => return (blocks, vec![error]),
+            Err(error) => return Ok((blocks, vec![error])),
         };
         let mut errors = Vec::from_iter(first_gap(listing, chain));
         for path in listing.manifests(chain) {
@@ -90,10 +93,13 @@ impl Archive<'_> {
                     }
                 }
                 Err(error) if error.code == Code::NotFound => {}
-                Err(error) => errors.push(ending_before(error, path)),
+                Err(error) if error.code == Code::NewerFormat || objects.is_unusable(&error) => {
+                    errors.push(ending_before(error, path));
+                }
+                Err(error) => return Err(error),
             }
         }
-        (blocks, errors)
+        Ok((blocks, errors))
     }
 }
 

@@ -94,7 +94,7 @@ impl BackupWriter {
 
     /// Where the increments that follow this state go.
     pub(crate) fn tip(&self) -> ChainTip {
-        ChainTip::begin(self.path.chain, self.origin.clone(), &self.point, self.listed_count)
+        ChainTip::begin(self.path, self.origin.clone(), &self.point, self.listed_count)
     }
 
     /// Adds the next block of the state if the chain has it. Otherwise `take` must follow.

@@ -125,7 +125,7 @@ impl Agent {
         self.propose(CatalogCommand::Noted { group_id, generation }).await.map(drop)
     }
 
-    async fn in_time<T: Send + 'static>(&self, call: Pending<'static, T>) -> Result<T> {
+    pub async fn in_time<T: Send + 'static>(&self, call: Pending<'static, T>) -> Result<T> {
         let answer = self.deadline().limit(Box::pin(async { call.await })).await?;
         answer
             .unwrap_or_else(|| Err(Error::rejected(Code::Timeout, "the archive has not answered")))
@@ -155,13 +155,17 @@ pub async fn watch_missing(agent: &Agent) {
         let slept = unless(agent.applied.ended.wait(), agent.scheduler.sleep(interval)).await;
         matches!(slept, Ok(Ok(())))
     };
-    let mut ids = loop {
-        match agent.with_archive(|archive| archive.groups()).await {
-            Ok(ids) => break VecDeque::from(ids),
+    let newest = loop {
+        match agent.with_archive(|archive| archive.newest_names()).await {
+            Ok(newest) => break newest,
             Err(_) if pause().await => {}
             Err(_) => return,
         }
     };
+    let mut ids = VecDeque::from_iter(newest.keys().copied());
+    for (group_id, name) in newest.into_iter().filter_map(|(id, name)| Some((id, name?))) {
+        agent.node.waits().first_seen.lock().entry(group_id).or_insert(name);
+    }
     while let Some(&group_id) = ids.front() {
         let has_record = agent.applied.state().record(group_id).is_some();
         let is_missing = if has_record {

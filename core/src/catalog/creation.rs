@@ -10,7 +10,7 @@ use super::archive::{ArchivedGroup, CLOCK_GENERATION_MAX};
 use super::group::{CatalogGroup, DATA_BYTES_MAX, GroupSpec, MEMBERS_MAX, checked};
 use super::state::{CatalogCommand, GroupRecord};
 use crate::deliberate::{Bug, is_on};
-use crate::types::charter::{Charter, Generation, Site};
+use crate::types::charter::{Charter, Generation, Site, with_generation};
 use crate::{Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
 
 /// Why a group is created.
@@ -167,6 +167,15 @@ impl Agent {
         // The clock keeps a catalog that has formed anew from reusing one that has no backup.
         let clock = self.scheduler.unix_time().as_millis().min(CLOCK_GENERATION_MAX.into());
         let generation = (clock as Generation).max(archived.generation + 1);
+        if archived.awaits_restore() {
+            let formation = with_generation(Uuid::NIL, generation);
+            let admitting = self.with_archive(move |archive| archive.admit(group_id, formation));
+            let admitted = self.in_time(admitting).await;
+            // A restored group is a successor without the note, so a full archive keeps none down.
+            if backup.is_empty() {
+                admitted?;
+            }
+        }
         let catalog = self.group.group_id();
         Ok(Charter { catalog, generation, founders, machine_version, data, backup })
     }

@@ -24,6 +24,30 @@ pub enum BackupSelection {
     Newest { group_id: Option<GroupId>, before_seconds: Option<u64> },
     /// This one, also if the group was deleted.
     Named { group_id: GroupId, backup: String },
+    /// Like `Newest`, with the time in milliseconds.
+    Before { group_id: Option<GroupId>, before_ms: u64 },
+}
+
+impl BackupSelection {
+    /// `None` for all groups.
+    fn group_id(&self) -> Option<GroupId> {
+        match *self {
+            BackupSelection::Named { group_id, .. } => Some(group_id),
+            BackupSelection::Newest { group_id, .. } | BackupSelection::Before { group_id, .. } => {
+                group_id
+            }
+        }
+    }
+
+    fn before_ms(&self) -> Option<u64> {
+        match *self {
+            BackupSelection::Named { .. } => None,
+            BackupSelection::Newest { before_seconds, .. } => {
+                Some(before_seconds?.saturating_mul(1000))
+            }
+            BackupSelection::Before { before_ms, .. } => Some(before_ms),
+        }
+    }
 }
 
 /// What a restore does about a group id.
@@ -56,10 +80,9 @@ impl Agent {
         self.read().await?;
         self.check_only_catalog().await?;
         let mut ids = BTreeSet::new();
-        match selection {
-            BackupSelection::Named { group_id, .. }
-            | BackupSelection::Newest { group_id: Some(group_id), .. } => ids.extend([group_id]),
-            BackupSelection::Newest { group_id: None, .. } => {
+        match selection.group_id() {
+            Some(group_id) => ids.extend([group_id]),
+            None => {
                 ids.extend(self.with_archive(|archive| archive.groups()).await?);
                 ids.extend(self.applied.state().records().map(|(group_id, _)| group_id));
             }
@@ -110,12 +133,11 @@ impl Agent {
                 }
                 backup
             }
-            BackupSelection::Newest { group_id: named, before_seconds } => {
+            _ => {
                 let archived = self.archived_group(group_id).await?;
-                let newest = self.with_archive(move |it| it.newest(group_id, before_seconds));
-                match newest.await? {
+                match self.newest(group_id, selection.before_ms()).await? {
                     Some(backup) if backup.generation == 0 => return Ok(RestoreAction::Ordinary),
-                    Some(_) if archived.are_leftovers && named.is_none() => {
+                    Some(_) if archived.are_leftovers && selection.group_id().is_none() => {
                         return Ok(RestoreAction::Leftover);
                     }
                     Some(backup) if archived.has_backups => backup,
@@ -135,6 +157,15 @@ impl Agent {
         Ok(RestoreAction::Restore(spec, Box::new(backup)))
     }
 
+    async fn newest(&self, group_id: GroupId, before_ms: Option<u64>) -> Result<Option<Backup>> {
+        let now_ms = self.scheduler.unix_time().as_millis() as u64;
+        let find = self.with_archive(move |archive| match before_ms {
+            Some(before_ms) => archive.before(group_id, before_ms, now_ms),
+            None => archive.newest(group_id, None),
+        });
+        find.await
+    }
+
     /// A restore that has begun counts as this one, unless another backup is asked for.
     async fn action_for_record(
         &self,
@@ -149,9 +180,9 @@ impl Agent {
         }
         let is_selected = match *selection {
             BackupSelection::Named { ref backup, .. } => backup == begun,
-            BackupSelection::Newest { before_seconds: None, .. } => true,
-            BackupSelection::Newest { before_seconds, .. } => {
-                let newest = self.with_archive(move |it| it.newest(group_id, before_seconds));
+            _ if selection.before_ms().is_none() => true,
+            _ => {
+                let newest = self.newest(group_id, selection.before_ms());
                 newest.await?.is_some_and(|backup| backup.name == *begun)
             }
         };

@@ -1,5 +1,9 @@
 //! Sanitizes text from a peer or an archive for a log or a terminal.
 
+use std::time::Duration;
+
+use jiff::civil::date;
+
 use crate::types::secret::redacted;
 
 /// Maximum displayed length of a file or object name.
@@ -38,22 +42,11 @@ pub(crate) fn is_unprintable(character: char) -> bool {
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// A Unix time as `2026-01-31 23:59:59`. The date is that of Howard Hinnant's `civil_from_days`.
+/// A Unix time as `2026-01-31 23:59:59`.
 pub fn utc(seconds: u64) -> String {
-    let days = seconds / 86_400 + 719_468;
-    let second = seconds % 86_400;
-    let era = days / 146_097;
-    let day_of_era = days % 146_097;
-    let year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    let hour = second / 3600;
-    let minute = second / 60 % 60;
-    format!("{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{:02}", second % 60)
+    // A `Timestamp` ends before the last day of 9999, on which a certificate may expire.
+    let time = date(1970, 1, 1).at(0, 0, 0, 0).saturating_add(Duration::from_secs(seconds));
+    time.strftime("%F %T").to_string()
 }
 
 #[cfg(test)]

@@ -19,12 +19,19 @@ const STEADY_PARTS: usize = 8;
 #[derive(Clone, Debug)]
 pub struct FileSystem {
     root: PathBuf,
+    /// Whether the group of the root gets the new files and folders, if it may write there.
+    is_shared: bool,
 }
 
 impl FileSystem {
     /// The folder need not exist; `create_dir("")` creates it.
     pub fn new(root: PathBuf) -> FileSystem {
-        FileSystem { root }
+        FileSystem { root, is_shared: false }
+    }
+
+    /// For a folder that the users of several hosts may share.
+    pub fn shared_like_root(self) -> FileSystem {
+        FileSystem { is_shared: true, ..self }
     }
 
     fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
@@ -51,7 +58,12 @@ impl Disk for FileSystem {
             }
         }
         let is_direct = mode == OpenMode::Direct;
-        Ok(Arc::new(SystemFile(open_with(&mut options, is_direct, &self.resolve(path)?)?)))
+        let path = self.resolve(path)?;
+        let opened = open_with(&mut options, is_direct, &path)?;
+        if self.is_shared && mode == OpenMode::CreateNew {
+            file::share_like_parent(&path, false);
+        }
+        Ok(Arc::new(SystemFile(opened)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -73,7 +85,7 @@ impl Disk for FileSystem {
     /// Syncs the parent of every folder that it creates. If a power cut removed the folder,
     /// everything in it would be lost too.
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        create_durably(&self.resolve(path)?, &self.root)
+        create_durably(&self.resolve(path)?, &self.root, self.is_shared)
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
@@ -158,7 +170,7 @@ pub fn sync_name(folder: &Path) -> io::Result<()> {
 }
 
 /// Folders above `root` may be shared with other users, and get the usual permissions.
-fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
+fn create_durably(folder: &Path, root: &Path, is_shared: bool) -> io::Result<()> {
     if is_folder(folder)? {
         return Ok(());
     }
@@ -167,7 +179,7 @@ fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
         Some(parent) => parent,
         None => return Err(io::ErrorKind::NotFound.into()),
     };
-    create_durably(parent, root)?;
+    create_durably(parent, root, is_shared)?;
     // Opened first: a later call would find the folder, and not sync its name.
     let parent = Folder::open(parent)?;
     let builder =
@@ -180,6 +192,9 @@ fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
             return Err(io::Error::new(io::ErrorKind::NotADirectory, message));
         }
         result => result?,
+    }
+    if is_shared {
+        file::share_like_parent(folder, true);
     }
     parent.sync().inspect_err(|_| {
         let _ = fs::remove_dir(folder);

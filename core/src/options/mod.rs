@@ -360,7 +360,8 @@ pub struct GroupOptions {
     /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
     /// days that have one.
     pub retained_backup_days: u64,
-    /// The group stays restorable to any point within this time before its newest backup.
+    /// The group stays restorable to any point within this time before its newest backup, even if
+    /// a clock jumps. It is 0, or at least `backup_interval_ms`.
     pub backup_retention_ms: u64,
     /// Encrypts and authenticates the group's backups. `raftctl backup-key` generates a key. Older
     /// keys may follow it, separated by spaces, and serve only for reading. Without the key, no
@@ -674,6 +675,12 @@ impl GroupOptions {
             return Err(invalid("`member_text` has a NUL character, which ends a text in C"));
         }
         BackupKey::parse_list(&self.backup_key)?;
+        if (1..self.backup_interval_ms).contains(&self.backup_retention_ms) {
+            return Err(invalid(
+                "`backup_retention_ms` is below `backup_interval_ms`, and would keep nothing: it \
+                 is in milliseconds, and a week is 604800000",
+            ));
+        }
         if self.witness && self.initial_members.len() == 1 {
             return Err(invalid("a witness needs two full members among the `initial_members`"));
         }

@@ -8,7 +8,7 @@ use super::event_loop::assembly::{LoopIo, make_event_loop, transport_options};
 use super::event_loop::lock::LoopLock;
 use super::node::NodeHandle;
 use super::storage::{Disks, NodeStorage};
-use super::supervisor::{POLL_INTERVAL, catch_panic};
+use super::supervisor::{Lane, POLL_INTERVAL, catch_panic};
 use super::system::OperatingSystem;
 use super::system::random::{Random, new_incarnation, new_secret};
 use super::system::spawn::spawn;
@@ -159,14 +159,20 @@ fn run_worker(
 }
 
 /// A close succeeds only if no callback runs any more. If one hangs, it fails now, and the node
-/// ends when the last has returned.
+/// ends when the last has returned. The last backup, which the close itself has begun, fails none.
 fn outlast_callbacks(node: &NodeHandle, result: &Result<()>) {
     let Some(job) = node.supervisor().running_callback() else { return };
     let message = format!(
         "the callback `{}` has not returned: the node is closed, but that call still runs",
         job.label()
     );
-    node.set_closed_early(result.clone().err().unwrap_or(Error::unknown(Code::Timeout, message)));
+    if result.is_ok() && job.lane() == Lane::LastBackup {
+        node.complete_close(Ok(()));
+    } else {
+        node.set_closed_early(
+            result.clone().err().unwrap_or(Error::unknown(Code::Timeout, message)),
+        );
+    }
     while let Some(job) = node.supervisor().running_callback() {
         job.wait(POLL_INTERVAL);
     }

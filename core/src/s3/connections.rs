@@ -13,25 +13,24 @@ use ureq::unversioned::transport::{
 };
 use ureq::{Agent, Error};
 
-use super::settings::{S3Settings, invalid};
+use super::settings::invalid;
 use crate::os::lock::Mutex;
 use crate::os::roots;
-use crate::types::cancellation::{Cancellation, POLL_INTERVAL};
+use crate::types::cancellation::{Cancellation, POLL_INTERVAL, StorageCall};
 use crate::types::error::Result;
 
 /// For a name, and again for a connection with its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long a connection may make no progress.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// For a whole attempt. It allows the largest object at about 1 Mbit/s.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(120);
 /// As long as Amazon lets resolvers keep the addresses of S3.
 const ADDRESS_LIFETIME: Duration = Duration::from_secs(5);
 /// As many as a node makes calls at once.
 const IDLE_CONNECTIONS_MAX: usize = 16;
 
-pub(super) fn agent(settings: &S3Settings, uses_tls: bool) -> Result<Agent> {
-    let roots = match &settings.authorities_file {
+/// No limit applies to a whole request, so any object passes a slow link.
+pub(super) fn config(authorities_file: Option<&str>, uses_tls: bool) -> Result<Config> {
+    let roots = match authorities_file {
         _ if !uses_tls => Vec::new(),
         Some(path) => roots::in_file(path),
         None => roots::of_system(),
@@ -54,10 +53,13 @@ pub(super) fn agent(settings: &S3Settings, uses_tls: bool) -> Result<Agent> {
         .timeout_resolve(Some(CONNECT_TIMEOUT))
         .timeout_connect(Some(CONNECT_TIMEOUT))
         .timeout_per_read(Some(SILENCE_MAX))
-        .timeout_per_write(Some(SILENCE_MAX))
-        .timeout_global(Some(ATTEMPT_TIMEOUT));
+        .timeout_per_write(Some(SILENCE_MAX));
+    Ok(config.build())
+}
+
+pub(super) fn agent(config: Config) -> Agent {
     let connector = CancellableConnector(DefaultConnector::new());
-    Ok(Agent::with_parts(config.build(), connector, CachingResolver::default()))
+    Agent::with_parts(config, connector, CachingResolver::default())
 }
 
 /// `ureq` resolves the name for every request, also if it has a connection. It only ever asks for
@@ -86,7 +88,7 @@ impl Resolver for CachingResolver {
 struct CancellableConnector(DefaultConnector);
 
 /// Stops waiting for an answer when the storage call is cancelled. Otherwise a silent server would
-/// make the `close` of a node fail.
+/// make the `close` of a node fail. It also reports the call's progress.
 #[derive(Debug)]
 struct CancellableTransport(Box<dyn Transport>);
 
@@ -106,14 +108,17 @@ impl Transport for CancellableTransport {
         while !Cancellation::of_storage_call().is_cancelled() {
             match self.0.await_input(step) {
                 Err(Error::Timeout(_)) if begun.elapsed() < *timeout.after => {}
-                result => return result,
+                result => return result.inspect(|_| StorageCall::report_progress()),
             }
         }
         Err(io::Error::other("the call was cancelled").into())
     }
 
     fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), Error> {
-        self.0.transmit_output(amount, timeout)
+        if Cancellation::of_storage_call().is_cancelled() {
+            return Err(io::Error::other("the call was cancelled").into());
+        }
+        self.0.transmit_output(amount, timeout).inspect(|()| StorageCall::report_progress())
     }
 
     fn buffers(&mut self) -> &mut dyn Buffers {

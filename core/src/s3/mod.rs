@@ -1,191 +1,140 @@
 //! A storage in a bucket of Amazon S3, or of a server with the same interface.
 //!
-//! `rusty-s3` signs the requests, and `ureq` sends them on the caller's thread. A signed URL holds
-//! credentials, and the body of an error may repeat it, so no message quotes either.
+//! Apache's `object_store` gets the credentials, and builds, signs and repeats the requests. Each
+//! call runs it on a thread and a runtime of their own, which end with the call. So nothing of
+//! tokio meets the host's, or is left for a forked child.
 
-use std::io::Read;
-use std::time::{Duration, Instant};
+use std::error::Error as StdError;
 
-use rusty_s3::actions::ListObjectsV2;
-use rusty_s3::{Bucket, Credentials, S3Action};
-use ureq::Agent;
-use ureq::http::{Request, Response};
+use object_store::aws::AmazonS3;
+use object_store::list::{PaginatedListOptions, PaginatedListStore};
+use object_store::path::Path;
+use object_store::{ObjectStoreExt, PutPayload};
 
-use crate::types::cancellation::{Cancellation, POLL_INTERVAL};
+use crate::diagnostics::printable::printable;
+use crate::os::fork::fork_generation;
+use crate::types::cancellation::StorageCall;
 use crate::types::error::{Code, Error, Result};
-use crate::types::storage::{OBJECT_BYTES_MAX, Storage};
+use crate::types::storage::Storage;
+use requests::RequestFailure;
 
 mod connections;
+mod requests;
 mod settings;
 
 pub(crate) use settings::S3Settings;
 
-/// The pause before each repetition of a request, in units of `POLL_INTERVAL`.
-const PAUSES: [u32; 4] = [0, 1, 4, 10];
-/// No attempt begins later, so that a node gets the cause before it stops waiting for the call.
-const RETRY_TIME_MAX: Duration = Duration::from_secs(15);
 /// Ends a listing whose pages never do.
-const LIST_TIME_MAX: Duration = Duration::from_secs(600);
-/// As much as S3 lets clocks differ.
-const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
+const PAGES_MAX: usize = 100_000;
+/// Limit on the library's own words in a message.
+const CAUSE_BYTES_MAX: usize = 300;
 
-/// **Errors**: `PermissionDenied` if the server refuses a request, also for a missing bucket, and
-/// `Timeout` if no attempt gets an answer. Never `Io` or `NotFound`, which would tell the reader of
-/// an archive that a backup is damaged or gone.
+/// **Errors**: `PermissionDenied` if a server refuses a request, also for a missing bucket, and
+/// `Timeout` if no attempt gets an answer. Never `NotFound`, which would tell the reader of an
+/// archive that a backup is gone.
 pub(crate) struct S3Storage {
-    agent: Agent,
-    bucket: Bucket,
-    credentials: Credentials,
-    prefix: String,
+    settings: S3Settings,
+    client: AmazonS3,
+    fork_generation: u64,
 }
 
 impl S3Storage {
     pub(crate) fn new(settings: &S3Settings) -> Result<S3Storage> {
-        let bucket = settings.bucket()?;
         Ok(S3Storage {
-            agent: connections::agent(settings, bucket.base_url().scheme() == "https")?,
-            bucket,
-            credentials: settings.credentials(),
-            prefix: settings.prefix.clone(),
+            client: settings.client()?,
+            settings: settings.clone(),
+            fork_generation: fork_generation(),
         })
     }
 
-    /// Returns the body of the answer, or nothing if the bucket has no such object. All requests
-    /// are idempotent, so it repeats those that fail for a reason that may pass.
-    fn request<'a, A: S3Action<'a>>(
+    /// Runs `work` with the key of an object. `None` if the bucket has no such object.
+    fn call<T: Send>(
         &self,
         name: &str,
-        action: A,
-        content: Option<&[u8]>,
-    ) -> Result<Option<Vec<u8>>> {
-        let url = action.sign(SIGNATURE_LIFETIME);
-        let begun = Instant::now();
-        let mut pauses = PAUSES.into_iter();
-        loop {
-            let cause = match self.exchange(A::METHOD.to_str(), url.as_str(), content) {
-                Ok(answer) if answer.body().len() > OBJECT_BYTES_MAX => {
-                    return Err(self.error(Code::Corrupted, name, "it is too large"));
-                }
-                Ok(answer) if answer.status().is_success() => return Ok(Some(answer.into_body())),
-                Ok(answer) => {
-                    let status = answer.status().as_u16();
-                    let code = error_code(answer.body()).unwrap_or_default();
-                    let cause = describe_refusal(&answer, code);
-                    match (status, code) {
-                        // A missing bucket has the same status, and so has a wrong endpoint.
-                        (404, "NoSuchKey") => return Ok(None),
-                        (408 | 429 | 500.., _) | (_, "RequestTimeout") => cause,
-                        _ => return Err(self.error(Code::PermissionDenied, name, &cause)),
-                    }
-                }
-                Err(ureq::Error::BadUri(_)) => "its URL is invalid".to_string(),
-                Err(error) => error.to_string(),
-            };
-            if begun.elapsed() > RETRY_TIME_MAX || !pauses.next().is_some_and(pause) {
-                return Err(self.error(Code::Timeout, name, &cause));
+        work: impl AsyncFnOnce(&AmazonS3, String) -> object_store::Result<T> + Send,
+    ) -> Result<Option<T>> {
+        if self.fork_generation != fork_generation() {
+            // The connections and the locks are the parent's.
+            return S3Storage::new(&self.settings)?.call(name, work);
+        }
+        let call = StorageCall::current();
+        let run = move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+            Ok(call.during(|| runtime.block_on(work(&self.client, self.key(name)))))
+        };
+        let result = std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().name("libraft-s3".into());
+            let ended = thread.spawn_scoped(scope, run)?.join();
+            ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+        let no_thread = |error: std::io::Error| self.error(Code::ResourceExhausted, name, &error);
+        let error = match result.map_err(no_thread)? {
+            Ok(value) => return Ok(Some(value)),
+            Err(error) => error,
+        };
+        let mut causes = std::iter::successors(Some(&error as &dyn StdError), |it| (*it).source());
+        match causes.find_map(<dyn StdError>::downcast_ref) {
+            Some(RequestFailure::NoSuchKey) => Ok(None),
+            Some(RequestFailure::Failed(code, cause)) => Err(self.error(*code, name, cause)),
+            None => {
+                let cause = printable(&error.to_string(), CAUSE_BYTES_MAX);
+                Err(self.error(Code::PermissionDenied, name, &cause))
             }
         }
     }
 
-    fn exchange(
-        &self,
-        method: &str,
-        url: &str,
-        content: Option<&[u8]>,
-    ) -> Result<Response<Vec<u8>>, ureq::Error> {
-        let request = Request::builder().method(method).uri(url);
-        let answer = match content {
-            Some(content) => self.agent.run(request.body(content)?),
-            None => self.agent.run(request.body(())?),
-        };
-        let (head, body) = answer?.into_parts();
-        let mut bytes = Vec::new();
-        body.into_reader().take(OBJECT_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
-        Ok(Response::from_parts(head, bytes))
-    }
-
     fn key(&self, name: &str) -> String {
-        format!("{}{name}", self.prefix)
+        format!("{}{name}", self.settings.prefix)
     }
 
-    fn error(&self, code: Code, name: &str, cause: &str) -> Error {
-        let server = self.bucket.base_url().authority();
-        Error::rejected(code, format!("cannot access {} at {server}: {cause}", self.display(name)))
+    fn error(&self, code: Code, name: &str, cause: &dyn std::fmt::Display) -> Error {
+        Error::rejected(code, format!("cannot access {}: {cause}", self.display(name)))
     }
 }
 
+// `Path::parse` keeps a key byte for byte, which `Path::from` does not.
 impl Storage for S3Storage {
     /// S3 stores an object atomically and durably, so `sync` has nothing to do.
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
-        let key = self.key(name);
-        let action = self.bucket.put_object(Some(&self.credentials), &key);
-        let answer = self.request(name, action, Some(content))?;
-        answer.map(drop).ok_or_else(|| self.error(Code::PermissionDenied, name, "NoSuchKey"))
+        let payload = PutPayload::from(content.to_vec());
+        let put = self.call(name, async |it, key| it.put(&Path::parse(key)?, payload).await)?;
+        put.map(drop).ok_or_else(|| self.error(Code::PermissionDenied, name, &"NoSuchKey"))
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
-        let key = self.key(name);
-        let action = self.bucket.get_object(Some(&self.credentials), &key);
-        let Some(object) = self.request(name, action, None)? else { return Ok(false) };
-        *content = object;
+        let got = self.call(name, async |it, key| it.get(&Path::parse(key)?).await?.bytes().await);
+        let Some(object) = got? else { return Ok(false) };
+        *content = object.into();
         Ok(true)
     }
 
     fn remove(&self, name: &str) -> Result<()> {
-        let key = self.key(name);
-        self.request(name, self.bucket.delete_object(Some(&self.credentials), &key), None).map(drop)
+        self.call(name, async |it, key| it.delete(&Path::parse(key)?).await).map(drop)
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
-        let begun = Instant::now();
-        let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
-        action.with_prefix(self.key(prefix));
         let mut names = Vec::new();
-        while begun.elapsed() < LIST_TIME_MAX {
-            let body = self.request(prefix, action.clone(), None)?.unwrap_or_default();
-            let Ok(page) = ListObjectsV2::parse_response(&String::from_utf8_lossy(&body)) else {
-                return Err(self.error(Code::PermissionDenied, prefix, "the answer is no listing"));
-            };
-            // Some servers and tools keep an empty object for each folder.
-            for object in page.contents.iter().filter(|it| !it.key.ends_with('/')) {
-                names.extend(object.key.strip_prefix(&self.prefix).map(String::from));
+        let mut page_token = None;
+        for _ in 0..PAGES_MAX {
+            let options = PaginatedListOptions { page_token, ..PaginatedListOptions::default() };
+            let page =
+                self.call(prefix, async |it, key| it.list_paginated(Some(&key), options).await);
+            let page =
+                page?.ok_or_else(|| self.error(Code::PermissionDenied, prefix, &"NoSuchKey"))?;
+            for object in &page.result.objects {
+                // Some tools keep an empty object for each folder, whose key loses its last slash.
+                let name = object.location.as_ref().strip_prefix(&self.settings.prefix);
+                names.extend(name.filter(|name| name.starts_with(prefix)).map(String::from));
             }
-            let Some(token) = page.next_continuation_token else { return Ok(names) };
-            action.with_continuation_token(token);
+            page_token = page.page_token;
+            if page_token.is_none() {
+                return Ok(names);
+            }
         }
-        Err(self.error(Code::Timeout, prefix, "the listing does not end"))
+        Err(self.error(Code::Timeout, prefix, &"the listing does not end"))
     }
 
     fn display(&self, name: &str) -> String {
-        format!("s3://{}/{}", self.bucket.name(), self.key(name))
+        format!("s3://{}/{}", self.settings.bucket, self.key(name))
     }
-}
-
-/// Returns false as soon as the call is cancelled.
-fn pause(intervals: u32) -> bool {
-    let call = Cancellation::of_storage_call();
-    for _ in (0..intervals).take_while(|_| !call.is_cancelled()) {
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    !call.is_cancelled()
-}
-
-/// The name that S3 gives an error, such as `NoSuchBucket`.
-fn error_code(body: &[u8]) -> Option<&str> {
-    let (_, rest) = str::from_utf8(body).ok()?.split_once("<Code>")?;
-    let (code, _) = rest.split_once("</Code>")?;
-    Some(code).filter(|code| is_printable(code))
-}
-
-fn describe_refusal(answer: &Response<Vec<u8>>, code: &str) -> String {
-    let cause = format!("the server answered {} {code}", answer.status().as_u16());
-    let region = answer.headers().get("x-amz-bucket-region").and_then(|it| it.to_str().ok());
-    match region.filter(|region| is_printable(region)) {
-        Some(region) => format!("{cause}; the bucket needs AWS_REGION={region}"),
-        None => cause,
-    }
-}
-
-fn is_printable(word: &str) -> bool {
-    word.len() <= 64 && settings::is_word(word)
 }

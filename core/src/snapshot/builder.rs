@@ -6,7 +6,7 @@ use super::block::{Block, BlockHash};
 use super::files::FileSetWriter;
 use super::manifest::{BLOCKS_MAX, Manifest, SnapshotPoint};
 use super::room::SnapshotSize;
-use super::store::SnapshotStore;
+use super::store::{SnapshotStore, block_name};
 use super::writer::BlockSink;
 use crate::deliberate::{Bug, is_on};
 use crate::os::memory::Buffer;
@@ -149,7 +149,16 @@ impl SnapshotBuilder {
         self.store.shared.invariants.assert(block.is_possible(), "a block fits into a manifest");
         self.blocks.push(block);
         self.stream_bytes += u64::from(block.bytes);
-        self.store.use_block(&block)
+        let is_stored = self.store.use_block(&block)?;
+        if self.may_vanish(&block) {
+            let message = "a removal of one of its blocks has timed out, and may still arrive";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        Ok(is_stored)
+    }
+
+    fn may_vanish(&self, block: &Block) -> bool {
+        self.store.storage().may_vanish(&block_name(&block.hash))
     }
 
     /// Whether the stream may be stored as files. Each block must then be passed to `put` or
@@ -303,6 +312,10 @@ pub(super) fn not_stored(error: Error) -> Error {
 impl BlockSink for SnapshotBuilder {
     fn take(&mut self, content: &[u8]) -> Result<()> {
         let block = Block::of(content);
+        if content.len() > 1 && self.may_vanish(&block) {
+            // Its halves have other names.
+            return content.chunks(content.len().div_ceil(2)).try_for_each(|half| self.take(half));
+        }
         if !self.add(block)? {
             self.put(&block.hash, content)?;
         }

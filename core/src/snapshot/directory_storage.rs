@@ -34,6 +34,8 @@ pub(super) const UNSYNCED_BYTES_MAX: usize = 64 << 20;
 /// whose objects would be deleted as unused.
 pub struct DirectoryStorage {
     disk: Arc<dyn Disk>,
+    /// The root, if the disk is this host's file system.
+    folder: Option<PathBuf>,
     free_bytes_min: u64,
     /// Whether this is the folder's only user. Blocks are then synced in batches, which is faster.
     /// A power cut may tear an unsynced block, but that is detected, because a block's name is the
@@ -80,7 +82,14 @@ impl DirectoryStorage {
     /// see [`open_storage`](crate::open_storage).
     pub fn at(path: impl AsRef<Path>) -> Result<DirectoryStorage> {
         let path = DirectoryStorage::absolute_path(path.as_ref())?;
-        DirectoryStorage::open(Arc::new(FileSystem::new(path)), FREE_BYTES_MIN)
+        DirectoryStorage::in_folder(path, FREE_BYTES_MIN)
+    }
+
+    /// The same for an absolute path. `put` leaves `free_bytes_min` bytes of the disk free.
+    pub(crate) fn in_folder(path: PathBuf, free_bytes_min: u64) -> Result<DirectoryStorage> {
+        let disk = FileSystem::new(path.clone()).shared_like_root();
+        let storage = DirectoryStorage::open(Arc::new(disk), free_bytes_min)?;
+        Ok(DirectoryStorage { folder: Some(path), ..storage })
     }
 
     /// Checks the path of a storage, and resolves it: the program may change the current directory.
@@ -92,6 +101,12 @@ impl DirectoryStorage {
             return Err(invalid(format!(
                 "an address that begins with '{scheme}:/' is not a folder; a storage is a path, \
                  or the text s3://BUCKET/PREFIX"
+            )));
+        }
+        if let Some(mistake) = mistake_in(&path.to_string_lossy()) {
+            return Err(invalid(format!(
+                "the path of a storage {mistake}, and would become a folder with that name. Write \
+                 an absolute path, or begin with ./ if you mean that"
             )));
         }
         std::path::absolute(path).map_err(|error| {
@@ -127,6 +142,7 @@ impl DirectoryStorage {
     pub fn open(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         Ok(DirectoryStorage {
             disk,
+            folder: None,
             free_bytes_min,
             is_exclusive: false,
             check_owner: Box::new(|| Ok(())),
@@ -331,9 +347,7 @@ impl DirectoryStorage {
             Err(error) if error.kind() == NotFound => {
                 self.on_disk("examine", path, self.disk.exists(path)).map(|exists| !exists)
             }
-            Err(error) if error.kind() == PermissionDenied && !path.starts_with(ARCHIVE) => {
-                Ok(false)
-            }
+            Err(error) if error.kind() == PermissionDenied && !is_of_archive(path) => Ok(false),
             listed => self.on_disk("list", path, listed).map(|_| true),
         }
     }
@@ -371,6 +385,30 @@ fn scheme_of(address: &str) -> Option<&str> {
     let (scheme, _) = address.split_once(":/")?;
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte);
     (scheme.len() > 1 && scheme.bytes().all(is_allowed)).then_some(scheme)
+}
+
+/// What a shell, `scp` or Windows would have understood in the first part of a path.
+fn mistake_in(address: &str) -> Option<&'static str> {
+    let first = address.split(std::path::is_separator).next().unwrap_or_default();
+    let is_drive = |host: &str| host.len() == 1;
+    if first.starts_with(['~', '%']) || first.contains('$') {
+        Some("begins with `~` or a variable, which only a shell expands")
+    } else if first.starts_with(|it: char| it.is_whitespace() || "\"'`".contains(it)) {
+        Some("begins with a quote or a space")
+    } else if address.starts_with("s3//") {
+        Some("lacks the colon of s3://")
+    } else if first.starts_with('\\') || first.split_once(':').is_some_and(|it| !is_drive(it.0)) {
+        Some("names a host, whose folder must be mounted")
+    } else {
+        None
+    }
+}
+
+/// Whether an archive may have made this folder, unlike `lost+found`.
+fn is_of_archive(path: &Path) -> bool {
+    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    path.starts_with(ARCHIVE)
+        && (name == ARCHIVE || name.starts_with(|it: char| it.is_ascii_digit()))
 }
 
 fn is_block(path: &Path) -> bool {
@@ -488,6 +526,10 @@ impl Storage for DirectoryStorage {
 
     fn display(&self, name: &str) -> String {
         self.disk.display(Path::new(name))
+    }
+
+    fn folder(&self) -> Option<&Path> {
+        self.folder.as_deref()
     }
 }
 

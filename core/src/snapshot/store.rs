@@ -313,6 +313,11 @@ impl SnapshotStore {
         self.registry().blocks.is_empty()
     }
 
+    /// Whether a snapshot with this block probably need not put it.
+    pub(crate) fn may_have_block(&self, hash: &BlockHash) -> bool {
+        self.registry().blocks.may_be_intact(hash)
+    }
+
     /// Adds a reference to a block, and returns whether the storage has it. If not, the
     /// caller must put it.
     ///

@@ -12,8 +12,15 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug, Default)]
 pub struct Cancellation(Arc<AtomicBool>);
 
+/// What a call of a storage shares with the node that waits for it.
+#[derive(Clone, Default)]
+pub(crate) struct StorageCall {
+    pub(crate) cancellation: Cancellation,
+    pub(crate) on_progress: Option<Arc<dyn Fn() + Send + Sync>>,
+}
+
 thread_local! {
-    static STORAGE_CALL: RefCell<Cancellation> = RefCell::default();
+    static STORAGE_CALL: RefCell<StorageCall> = RefCell::default();
 }
 
 impl Cancellation {
@@ -29,12 +36,26 @@ impl Cancellation {
     /// The cancellation of the [`Storage`](crate::Storage) call that runs on this thread. Clone it
     /// to check it from other threads.
     pub fn of_storage_call() -> Cancellation {
+        StorageCall::current().cancellation
+    }
+}
+
+impl StorageCall {
+    /// The one that runs on this thread.
+    pub(crate) fn current() -> StorageCall {
         STORAGE_CALL.with(|call| call.borrow().clone())
     }
 
-    /// Runs a storage call on this thread, with this cancellation.
-    pub(crate) fn during<T>(&self, body: impl FnOnce() -> T) -> T {
-        STORAGE_CALL.with(|call| call.replace(self.clone()));
+    /// Tells the node that bytes have moved, so that it goes on waiting.
+    pub(crate) fn report_progress() {
+        if let Some(on_progress) = StorageCall::current().on_progress {
+            on_progress();
+        }
+    }
+
+    /// Runs the call on this thread.
+    pub(crate) fn during<T>(self, body: impl FnOnce() -> T) -> T {
+        STORAGE_CALL.with(|call| call.replace(self));
         let result = body();
         STORAGE_CALL.with(|call| call.take());
         result

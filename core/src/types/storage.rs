@@ -1,12 +1,16 @@
 //! The storage of snapshots and backups: a set of immutable objects.
 
 use std::fmt;
+use std::path::Path;
 
 use crate::types::error::Result;
 
 /// The maximum size of an object in bytes.
 pub const OBJECT_BYTES_MAX: usize = 16 << 20;
 const NAME_BYTES_MAX: usize = 200;
+
+/// Waits for a `get` that has begun. Dropping it cancels that.
+pub(crate) type BegunGet<'a> = Box<dyn FnOnce(&mut Vec<u8>) -> Result<bool> + 'a>;
 
 /// Stores the objects of snapshots and backups: files, rows of a database, or objects in a bucket.
 /// Implement it to use your own backend, and set `snapshot_storage` in
@@ -47,6 +51,25 @@ pub trait Storage: Send + Sync + 'static {
     /// Names an object in an error message, so that an operator can locate it.
     fn display(&self, name: &str) -> String {
         format!("{name} in the snapshot storage")
+    }
+
+    /// Begins a `get`. Only a node's wrapper runs it in the background.
+    #[doc(hidden)]
+    fn begin_get(&self, name: String) -> BegunGet<'_> {
+        Box::new(move |content| self.get(&name, content))
+    }
+
+    /// Whether a removal of this object has timed out, and may still arrive. Only a node's wrapper
+    /// knows.
+    #[doc(hidden)]
+    fn may_vanish(&self, _name: &str) -> bool {
+        false
+    }
+
+    /// The folder of a storage in this host's file system.
+    #[doc(hidden)]
+    fn folder(&self) -> Option<&Path> {
+        None
     }
 }
 

@@ -708,13 +708,14 @@ fn a_formation_that_was_replaced_is_refused_until_the_operator_keeps_it() {
     let archive = open_archive(&folder.node(9));
     let [old, new] = [(&folder, "old"), (&other_folder, "new")].map(|(folder, text)| {
         let member = cluster(folder, 1, |_| Behaviour::default()).remove(0);
+        Archive::new(&*archive).admit(1, status(&member.group).formation).unwrap();
         propose(&member.group, text).and_then(|_| back_up(&member.group, &archive)).unwrap();
         member
     });
     let refusal = back_up(&old.group, &archive).unwrap_err().message;
     assert_eq!(newest_texts(&archive), ["new"]);
     new.node.close().wait().unwrap();
-    let (_, folder) = refusal.split_once("`raftctl backups remove ").expect(&refusal);
+    let (_, folder) = refusal.split_once("`raftctl backups remove --force ").expect(&refusal);
     Archive::new(&*archive).remove(folder.trim_end_matches('`')).unwrap();
     back_up(&old.group, &archive).unwrap();
     assert_eq!(newest_texts(&archive), ["old"]);
@@ -787,7 +788,7 @@ fn links_to_folders_inside_an_archive_are_not_followed() {
         symlink(".", path.join(name)).unwrap();
     }
     let listed = backup::list(&*archive).unwrap();
-    assert_eq!(Vec::from_iter(listed.iter().map(Result::is_ok)), [false, false, true]);
+    assert_eq!(Vec::from_iter(listed.iter().map(Result::is_ok)), [true]);
     assert_eq!(newest_texts(&archive), ["kept"]);
 }
 

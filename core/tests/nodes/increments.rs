@@ -330,16 +330,13 @@ fn the_entries_between_two_chains_are_added_after_those_of_a_backup_by_hand() {
         ..scheduled(&archive, RARELY_MS, it)
     });
     let group = &member.group;
-    let known_index =
-        eventually("the first backup", || Some(status(group).backup_index).filter(|it| *it > 0));
+    eventually("the first backup", || Some(status(group).backup_index).filter(|it| *it > 0));
 
     is_failing.store(true, SeqCst);
     propose(group, &outweighing(0)).unwrap();
     propose_many(group, "more", 20);
     let busy = proposing_at_each_listing(&files, group);
     let index = back_up(group, &busy).unwrap().index;
-    // The log no longer continues the old chain from where the schedule has left it.
-    eventually("a compaction", || (status(group).first_index > known_index + 1).then_some(()));
     member.node.set_backup_key("").unwrap();
     is_failing.store(false, SeqCst);
     eventually("the schedule", || (status(group).backup_index >= index).then_some(()));
@@ -395,6 +392,7 @@ fn an_index_never_means_an_older_formation_unless_that_is_named() {
     let [old, new] = [(0, 1), (1, 5)].map(|(folder, count)| {
         let member = alone(&folders[folder], |options| options);
         propose_many(&member.group, "entry", count);
+        Archive::new(&*archive).admit(1, status(&member.group).formation).unwrap();
         back_up(&member.group, &archive).unwrap()
     });
     let describe =
@@ -405,7 +403,7 @@ fn an_index_never_means_an_older_formation_unless_that_is_named() {
 }
 
 #[test]
-fn entries_are_archived_before_they_are_compacted_unless_the_archive_fails() {
+fn entries_are_archived_before_they_are_compacted_even_after_an_outage() {
     let folder = Folder::new();
     let files = open_archive(&folder.node(9));
     let fails = Arc::new(AtomicBool::new(false));
@@ -429,9 +427,12 @@ fn entries_are_archived_before_they_are_compacted_unless_the_archive_fails() {
     assert_eq!(Archive::new(&*files).spans(None).unwrap().len(), 1);
 
     fails.store(true, SeqCst);
-    compact("not archived");
+    propose_many(group, "during the outage", 20);
+    take_snapshot(group).unwrap();
+    eventually("a failure", || status(group).backup_failure);
+    take_snapshot(group).unwrap();
     let next = back_up(group, &files).unwrap();
-    assert_eq!(Archive::new(&*files).spans(None).unwrap().len(), 2);
+    assert_eq!(Archive::new(&*files).spans(None).unwrap().len(), 1);
     assert_eq!(texts_at(&files, &next.name, "").unwrap().len(), 40);
 }
 

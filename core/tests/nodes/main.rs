@@ -6,6 +6,7 @@
 mod support;
 
 mod addresses;
+mod archives;
 mod backups;
 mod budget;
 mod calls;

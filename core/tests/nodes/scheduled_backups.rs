@@ -217,7 +217,8 @@ fn no_backup_is_removed_for_ones_that_rot_and_an_intact_chain_replaces_them() {
 fn the_backup_of_an_idle_group_is_read_again_and_replaced() {
     let folder = Folder::new();
     let archive = open_archive(&folder.node(9));
-    let member = alone(&folder, &archive);
+    let options = |options| scheduled(&archive, 5, options);
+    let member = cluster_with(&folder, 1, |_| Behaviour::default(), options).remove(0);
     backed_up(&member.group, "a");
     for block in blocks(&archive).iter() {
         archive.put(block, b"rotten").unwrap();

@@ -117,7 +117,7 @@ pub type libraft_node_tuning = *const c_char;
 /// - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
 ///   of the most recent days that have one. By default 0; from 0 to 100,000.
 /// - `backup_retention_ms`: The group stays restorable to any point within this time before its
-///   newest backup. By default 0.
+///   newest backup, even if a clock jumps. It is 0, or at least `backup_interval_ms`. By default 0.
 /// - `store_cache_bytes`: How much of that file a store keeps in its own memory. The system caches
 ///   the rest. By default 16 MiB; from 1 MiB to 1 TiB.
 /// - `witness`: Experimental: this member is a witness, which votes and keeps the log. Its state

@@ -385,8 +385,8 @@ export interface GroupOptions {
    */
   retainedBackupDays?: number | undefined;
   /**
-   * The group stays restorable to any point within this time before its newest backup. By default
-   * 0.
+   * The group stays restorable to any point within this time before its newest backup, even if a
+   * clock jumps. It is 0, or at least `backupIntervalMs`. By default 0.
    */
   backupRetentionMs?: number | undefined;
   /**

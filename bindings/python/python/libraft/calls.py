@@ -343,7 +343,8 @@ class Node(idioms.NodeIdioms):
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
             backup_retention_ms: The group stays restorable to any point within this time before its
-                newest backup. By default 0.
+                newest backup, even if a clock jumps. It is 0, or at least `backup_interval_ms`. By
+                default 0.
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.
@@ -562,7 +563,8 @@ class Node(idioms.NodeIdioms):
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
             backup_retention_ms: The group stays restorable to any point within this time before its
-                newest backup. By default 0.
+                newest backup, even if a clock jumps. It is 0, or at least `backup_interval_ms`. By
+                default 0.
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.
@@ -777,7 +779,8 @@ class Node(idioms.NodeIdioms):
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
             backup_retention_ms: The group stays restorable to any point within this time before its
-                newest backup. By default 0.
+                newest backup, even if a clock jumps. It is 0, or at least `backup_interval_ms`. By
+                default 0.
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.
@@ -995,7 +998,8 @@ class Node(idioms.NodeIdioms):
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
             backup_retention_ms: The group stays restorable to any point within this time before its
-                newest backup. By default 0.
+                newest backup, even if a clock jumps. It is 0, or at least `backup_interval_ms`. By
+                default 0.
             backup_key: Encrypts and authenticates the group's backups. `raftctl backup-key`
                 generates a key. Older keys may follow it, separated by spaces, and serve only for
                 reading. Without the key, no backup can be restored.

@@ -21,10 +21,9 @@ use crate::api::drain::drain;
 use crate::api::group::Group;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;
-use crate::backup::{Backup, ROOT, is_acknowledgement};
+use crate::backup::{Archive, Backup, ROOT, is_acknowledgement};
 use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::overview::{LISTED_GROUPS_MAX, Overview};
-use crate::disk::FileSystem;
 use crate::os::local::LocalClient;
 use crate::runtime::{Callback, Cancel, GroupHandle, LoopCommand, NodeHandle, RequestOrigin};
 use crate::snapshot::DirectoryStorage;
@@ -198,13 +197,7 @@ impl RequestContext {
                 forward_to_node(node, (node_id, address), &request).await
             }
             ControlRequest::Archive { group_id, call } => {
-                let group = group_id.and_then(|it| node.group(it));
-                let own = group.and_then(|group| group.options.backup_to.clone());
-                let archive = match (own.or_else(|| node.handlers().catalog_archive()), group_id) {
-                    (None, Some(group_id)) => self.backup_to(group_id),
-                    (archive, _) => archive.ok_or_else(no_archive),
-                };
-                let archive = node.archive(archive?);
+                let archive = self.archive(group_id)?;
                 self.scheduler.spawn_blocking(move || call_archive(&*archive, call)).await
             }
             ControlRequest::Change { group_id, steps } => {
@@ -215,7 +208,17 @@ impl RequestContext {
                 change.await.map(entry)
             }
             ControlRequest::Restorable { group_id, backup, before_seconds } => {
-                self.restorable(group_id, backup, before_seconds).await.map(ControlAnswer::Backup)
+                let before_ms = before_seconds.map(|seconds| seconds.saturating_mul(1000));
+                self.restorable(group_id, backup, before_ms).await.map(ControlAnswer::Backup)
+            }
+            ControlRequest::RestorableBefore { group_id, before_ms } => {
+                self.restorable(group_id, None, Some(before_ms)).await.map(ControlAnswer::Backup)
+            }
+            ControlRequest::Waiting(group_id) => {
+                let chosen = node.waits().chosen.lock().get(&group_id).cloned().flatten();
+                // An archive that cannot be read stands in the way of no `start-empty`.
+                let added = self.added_since_wait(group_id).await.unwrap_or_default();
+                Ok(ControlAnswer::Waiting { chosen, added })
             }
             ControlRequest::Begin { group_id, backup } => {
                 self.begin(group_id, backup).await.map(done)
@@ -223,15 +226,33 @@ impl RequestContext {
         }
     }
 
+    /// The `backup_to` of a group that runs here, or else of the catalog.
+    fn archive(&self, group_id: Option<GroupId>) -> Result<Arc<dyn Storage>> {
+        let group = group_id.and_then(|it| self.node.group(it));
+        let own = group.and_then(|group| group.options.backup_to.clone());
+        let archive = match (own.or_else(|| self.node.handlers().catalog_archive()), group_id) {
+            (None, Some(group_id)) => self.backup_to(group_id),
+            (archive, _) => archive.ok_or_else(no_archive),
+        };
+        Ok(self.node.archive(archive?))
+    }
+
+    async fn added_since_wait(&self, group_id: GroupId) -> Result<Option<String>> {
+        let seen = self.node.waits().first_seen.lock().get(&group_id).cloned();
+        let Some(seen) = seen else { return Ok(None) };
+        let archive = self.archive(Some(group_id))?;
+        self.scheduler.spawn_blocking(move || Archive::new(&*archive).added_after(&seen)).await
+    }
+
     async fn restorable(
         &self,
         group_id: GroupId,
         name: Option<String>,
-        before_seconds: Option<u64>,
+        before_ms: Option<u64>,
     ) -> Result<Backup> {
         let node = self.node.clone();
         let group = self.handle(group_id)?;
-        let find = move || node.archives_of(&group).find(name.as_deref(), before_seconds);
+        let find = move || node.archives_of(&group).find(name.as_deref(), before_ms);
         self.scheduler.spawn_blocking(find).await
     }
 
@@ -242,7 +263,13 @@ impl RequestContext {
             None => String::new(),
             name => self.restorable(group_id, name, None).await?.name,
         };
-        group.begin_with(name).await?;
+        let chosen = self.node.waits().chosen.lock().get(&group_id).cloned().flatten();
+        let is_repeated = chosen.as_ref() == Some(&name);
+        match group.begin_with(name).await {
+            // The members have agreed on this very backup meanwhile.
+            Err(error) if error.code == Code::GroupExists && is_repeated => {}
+            begun => drop(begun?),
+        }
         // A large state takes any time to restore.
         loop {
             match group.read_index().await {
@@ -275,12 +302,10 @@ impl RequestContext {
         }
         let archive = match directory {
             Some(address) if address.starts_with(S3_SCHEME) => open_storage(address)?,
-            Some(path) => {
-                Arc::new(DirectoryStorage::open(Arc::new(FileSystem::new(path.into())), 0)?)
-            }
+            Some(path) => Arc::new(DirectoryStorage::in_folder(path.into(), 0)?),
             None => self.backup_to(group_id)?,
         };
-        self.group(group_id)?.backup(archive).await.map(ControlAnswer::Backup)
+        self.group(group_id)?.back_up(archive, true).await.map(ControlAnswer::Backup)
     }
 
     async fn ask_leader(&self, group_id: GroupId, command: GroupCommand) -> Result<ControlAnswer> {

@@ -75,7 +75,7 @@ pub enum ControlRequest {
         steps: Vec<Change>,
     },
     /// `Backup`: the one with which a group without a catalog could begin. It is the one with this
-    /// name, or else the newest up to this Unix time.
+    /// name, or else the last one before this Unix time.
     Restorable {
         group_id: GroupId,
         backup: Option<String>,
@@ -118,6 +118,13 @@ pub enum ControlRequest {
         fitness: ClientFitness,
         call: GroupCall,
     },
+    /// Like `Restorable`, just before a Unix time in milliseconds.
+    RestorableBefore {
+        group_id: GroupId,
+        before_ms: u64,
+    },
+    /// `Waiting`, for a group that is to be restored.
+    Waiting(GroupId),
 }
 
 /// What a client asks of any member of a group, mostly with a timeout.
@@ -284,6 +291,13 @@ pub enum ControlAnswer {
     Applied(Index, Bytes),
     Effects {
         count: u64,
+    },
+    /// The names of backups.
+    Waiting {
+        /// The one that an operator has chosen.
+        chosen: Option<String>,
+        /// One that the old group has added since this node began to wait.
+        added: Option<String>,
     },
 }
 

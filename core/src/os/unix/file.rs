@@ -43,6 +43,17 @@ pub fn make_private(path: &Path, is_folder: bool) {
     let _ = fs::set_permissions(path, Permissions::from_mode(mode));
 }
 
+/// Gives a new file or folder to its parent's group too, if the parent is set up for sharing: its
+/// group may write, and it has the set-group-ID bit.
+pub fn share_like_parent(path: &Path, is_folder: bool) {
+    const SET_GROUP_ID: u32 = 0o2000;
+    let Some(parent) = path.parent().and_then(|parent| parent.metadata().ok()) else { return };
+    if parent.mode() & SET_GROUP_ID != 0 && parent.mode() & 0o020 != 0 {
+        let mode = if is_folder { SET_GROUP_ID | 0o770 } else { 0o660 };
+        let _ = fs::set_permissions(path, Permissions::from_mode(mode));
+    }
+}
+
 /// The user that owns a file; `None` if that is root, or unknown.
 pub fn unprivileged_owner(path: &Path) -> Option<u32> {
     Some(path.symlink_metadata().ok()?.uid()).filter(|user_id| *user_id != 0)

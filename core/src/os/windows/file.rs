@@ -38,6 +38,8 @@ pub fn private_folders() -> DirBuilder {
 
 pub fn make_private(_path: &Path, _is_folder: bool) {}
 
+pub fn share_like_parent(_path: &Path, _is_folder: bool) {}
+
 pub fn unprivileged_owner(_path: &Path) -> Option<u32> {
     None
 }

@@ -1,5 +1,7 @@
 //! What a replica asks its driver to do: the output of [`crate::replica::Replica::drain`].
 
+use std::sync::atomic::AtomicUsize;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -180,6 +182,8 @@ pub struct Fetch {
     pub backup: Option<String>,
     /// The answer is due even if it is cancelled, but may then be any error.
     pub cancellation: Cancellation,
+    /// How many of the backup's objects the driver has copied, in percent.
+    pub percent: Arc<AtomicUsize>,
 }
 
 #[cfg(test)]

@@ -93,6 +93,15 @@ impl EntryContent<'_> {
         batch.or(KeyTick::of(entry).map(EntryContent::Tick)).unwrap_or(EntryContent::Unknown)
     }
 
+    /// The time of a command or a batch, which is 0 below feature level 3.
+    pub fn time_ms(&self) -> Option<u64> {
+        match *self {
+            EntryContent::Command(Command { time_ms, .. })
+            | EntryContent::Batch(BatchEntry { time_ms, .. }) => Some(time_ms),
+            _ => None,
+        }
+    }
+
     /// Its time, if it serves the state machine's alarm.
     pub fn woken_at_ms(&self) -> Option<u64> {
         match *self {

@@ -10,6 +10,8 @@ pub enum LogPart {
     Needed,
     /// Entries that no snapshot covers. A snapshot turns them into one of the other parts.
     Unsaved,
+    /// The entries that `backup_to` lacks.
+    Unarchived,
 }
 
 /// The estimated size of each [`LogPart`]. Entries that the replica cannot free, or is already
@@ -20,6 +22,8 @@ pub struct HeldLog {
     /// 0 unless disk space is scarce.
     pub needed_bytes: u64,
     pub unsaved_bytes: u64,
+    /// What only `backup_to` needs. It has a budget of its own.
+    pub unarchived_bytes: u64,
     /// If a snapshot is being taken and makes progress: the log that it will cover.
     pub saving_bytes: Option<u64>,
 }

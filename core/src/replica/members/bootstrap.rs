@@ -5,6 +5,9 @@
 //! and nobody has named one, the member waits for an operator: an empty group would look healthy,
 //! and its backups would displace the real ones.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::effect::Fetch;
@@ -24,6 +27,8 @@ pub struct Bootstrap {
     /// The request that the driver works on. There is only one, even if it is no longer wanted: it
     /// could otherwise delete the copy that the next one relies on.
     running: Option<Cancellation>,
+    /// See [`Fetch::percent`].
+    percent: Arc<AtomicUsize>,
 }
 
 #[derive(Default)]
@@ -68,7 +73,9 @@ impl Bootstrap {
         let BootstrapState::Wanted { backup, due_at, .. } = &self.state else { return };
         if self.running.is_none() && cx.now() >= *due_at {
             let cancellation = self.running.insert(Cancellation::default()).clone();
-            cx.outbox.fetch(Fetch { backup: backup.clone(), cancellation });
+            self.percent = Arc::default();
+            let percent = self.percent.clone();
+            cx.outbox.fetch(Fetch { backup: backup.clone(), cancellation, percent });
         }
     }
 
@@ -121,12 +128,16 @@ impl Bootstrap {
 
     /// The detail of that problem.
     pub fn describe<C>(&self, cx: &Context<C>) -> String {
+        let percent = self.percent.load(Ordering::Relaxed);
         match &self.state {
             BootstrapState::Wanted { error: Some(error), .. } if cx.options.charter.is_some() => {
                 error.message.clone()
             }
             BootstrapState::Wanted { error: Some(error), .. } => {
                 format!("{}. Repair that, or {}", error.message, advice(cx))
+            }
+            BootstrapState::Wanted { backup, .. } if percent > 0 => {
+                format!("it has copied {percent}% of {}", backup.as_deref().unwrap_or("the newest"))
             }
             BootstrapState::Wanted { backup: Some(name), .. } => format!("it copies {name}"),
             BootstrapState::Wanted { .. } | BootstrapState::Known => String::new(),

@@ -1,7 +1,7 @@
 //! How much of the log is retained before the newest snapshot.
 //!
-//! A replica retains more than the options say only for members that are alive, and for an archive
-//! that works.
+//! A replica retains more than the options say only for members that are alive, and for an
+//! archive.
 
 use super::log_size::LogSize;
 use super::retry::is_recent;
@@ -58,6 +58,13 @@ impl Compaction {
 
     pub fn on_archived(&mut self, index: Index) {
         self.archived_index = index;
+    }
+
+    /// The last entry that is not kept for `backup_to`. The node's budget limits what follows it.
+    pub fn archived_index<C>(&self, cx: &Context<C>) -> Index {
+        let space = cx.outbox.space();
+        let is_kept = cx.options.group.backup_to.is_some() && !space.is_low && !space.is_full();
+        if is_kept { self.archived_index } else { Index::MAX }
     }
 
     pub fn is_held_back(&self) -> bool {
@@ -119,10 +126,7 @@ impl Compaction {
         if cx.has_on_disk_machine() {
             index = index.min(machine.synced_index());
         }
-        // The node's budget frees these entries like any others that are retained.
-        if group.backup_to.is_some() && !cx.outbox.space().is_low {
-            index = index.min(self.archived_index);
-        }
+        index = index.min(self.archived_index(cx));
         self.release_pins(cx, roster, size, transfers, index, may_grow);
         let pinned = self.pins.iter().map(|pin| pin.index);
         let limit = pinned.fold(limit_for_restores(cx, roster, size), Index::min);

@@ -205,7 +205,11 @@ impl<C> SnapshotHandler<'_, C> {
     pub fn free_log(&mut self, part: LogPart) {
         let covered = covered_index(self.cx, self.consensus, self.machine);
         match part {
-            LogPart::Retained => self.compact_to(covered.min(self.unneeded_index())),
+            LogPart::Retained => {
+                let archived = self.snapshots.compaction.archived_index(self.cx);
+                self.compact_to(covered.min(self.unneeded_index()).min(archived));
+            }
+            LogPart::Unarchived => self.compact_to(covered.min(self.unneeded_index())),
             LogPart::Needed => self.compact_to(covered),
             LogPart::Unsaved => self.snapshots.schedule.make_due(),
         }

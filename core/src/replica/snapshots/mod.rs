@@ -159,12 +159,14 @@ impl<C> Snapshots<C> {
         let saved = self.schedule.last_index().max(compacted);
         let saving_bytes =
             self.schedule.progressing_index(cx).map(|index| size.estimate_between(saved, index));
-        if cx.snapshot_log_bytes() == 0 && !cx.outbox.space().is_full() {
-            return HeldLog { saving_bytes, ..HeldLog::default() };
-        }
         let covered = covered_index(cx, roster.consensus, machine).max(compacted);
         let unneeded = self.compaction.unneeded_index(cx, roster, size, &self.transfers);
         let unneeded = unneeded.clamp(compacted, covered);
+        let archived = self.compaction.archived_index(cx).clamp(compacted, unneeded);
+        let unarchived_bytes = size.estimate_between(archived, unneeded);
+        if cx.snapshot_log_bytes() == 0 && !cx.outbox.space().is_full() {
+            return HeldLog { saving_bytes, unarchived_bytes, ..HeldLog::default() };
+        }
         let needed = if cx.outbox.space().is_low { covered } else { unneeded };
         let savable = if !machine.has_failed() && machine.has_state() {
             machine.submitted()
@@ -177,7 +179,8 @@ impl<C> Snapshots<C> {
         let unsaved_bytes = size.estimate_between(saved, savable);
         let may_save = self.schedule.may_be_made_due(cx, unsaved_bytes);
         HeldLog {
-            retained_bytes: size.estimate_between(compacted, unneeded),
+            retained_bytes: size.estimate_between(compacted, archived),
+            unarchived_bytes,
             needed_bytes: size.estimate_between(unneeded, needed),
             unsaved_bytes: if may_save { unsaved_bytes } else { 0 },
             saving_bytes,

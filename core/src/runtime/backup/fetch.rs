@@ -1,11 +1,14 @@
 //! Finds the backup with which a new group begins, and copies it to this node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::write::Backups;
-use crate::backup::{Archive, Backup, BackupManifest, RestorePoint};
+use crate::backup::{Archive, Backup, BackupManifest, RestorePoint, read_ahead};
 use crate::deliberate::{Bug, is_on};
 use crate::machine::MachineKind;
 use crate::os::memory::Buffer;
@@ -21,6 +24,12 @@ use crate::snapshot::{SnapshotBuilder, SnapshotPoint, SnapshotSize};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index};
 use crate::types::storage::Storage;
+
+/// How many blocks of a state are read at a time.
+const BLOCKS_AHEAD: usize = 8;
+/// An increment that cannot be read is tried again this often, before the copy begins again.
+const INCREMENT_RETRIES_MAX: u32 = 30;
+const INCREMENT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The archives that the options of a group name. All calls block.
 pub(crate) struct Archives<'a> {
@@ -47,18 +56,19 @@ impl<'a> Archives<'a> {
         Archive::new(storage).with_keys(&self.keys)
     }
 
-    /// The backup that an operator means: the one with a name, or else the newest up to a time.
+    /// The backup that an operator means: the one with a name, or else the newest before a time.
     ///
     /// **Errors**: `NotFound`; `InvalidArgument` for one of another group, or of another cluster in
     /// `backup_to`; those of the archive.
-    pub(crate) fn find(&self, name: Option<&str>, before_seconds: Option<u64>) -> Result<Backup> {
+    pub(crate) fn find(&self, name: Option<&str>, before_ms: Option<u64>) -> Result<Backup> {
         let group_id = self.group.options.group_id;
         let (archive, is_own) = self.source()?;
-        let backup = match name {
-            Some(name) => archive.describe(name)?,
-            None => archive.newest(group_id, before_seconds)?.ok_or_else(|| {
-                self.no_backup(before_seconds.map_or("", |_| " from before that time"))
-            })?,
+        let backup = match (name, before_ms) {
+            (Some(name), _) => archive.describe(name)?,
+            (None, None) => archive.newest(group_id, None)?.ok_or_else(|| self.no_backup(""))?,
+            (None, Some(before_ms)) => archive
+                .before(group_id, before_ms, self.backups.system.unix_ms())?
+                .ok_or_else(|| self.no_backup(" from before that time"))?,
         };
         let owner = match &backup {
             Backup { group_id: other, .. } if *other != group_id => format!("group {other}"),
@@ -94,32 +104,61 @@ impl<'a> Archives<'a> {
     ) -> Result<Fetched> {
         self.check_wanted(fetch)?;
         let group_id = self.group.options.group_id;
-        let (archive, name) = match (&fetch.backup, self.restore_from.as_deref()) {
+        if self.group.charter.is_none() {
+            self.backups.waits.chosen.lock().insert(group_id, fetch.backup.clone());
+        }
+        let (archive, mut name) = match (&fetch.backup, self.restore_from.as_deref()) {
             (Some(name), _) => (self.source()?.0, name.clone()),
-            (None, None) if self.own_backups()?.is_some() => return Ok(Fetched::Undecided),
-            (None, None) => return Ok(Fetched::Nothing),
+            (None, None) => {
+                return self.own_backups()?.map_or(Ok(Fetched::Nothing), |own| self.wait(own));
+            }
             (None, Some(storage)) => {
                 let archive = self.open(storage);
                 let own = self.own_backups()?;
                 let newest = |it: Archive<'_>| it.newest(group_id, None).map(|it| Some(it?.name));
                 // A `restore_from` that was left in the program must not bypass later backups.
                 let name = newest(archive)?;
-                if own.map(newest).transpose()?.is_some_and(|own| own != name) {
-                    return Ok(Fetched::Undecided);
+                if let Some(own) = own
+                    && newest(own)? != name
+                {
+                    return self.wait(own);
                 }
                 (archive, name.ok_or_else(|| self.no_backup(""))?)
             }
         };
-        let mut copy = || {
-            let point = RestorePoint::named(archive, &name)?;
-            // A store writes the same snapshots in memory and on disk.
-            if !self.group.is_private {
-                check_kind(point.state(), kind)?;
+        loop {
+            let copied = RestorePoint::named(archive, &name).and_then(|point| {
+                // A store writes the same snapshots in memory and on disk.
+                if !self.group.is_private {
+                    check_kind(point.state(), kind)?;
+                }
+                *copied_count = 0;
+                self.copy(fetch, &point, copied_count)
+            });
+            let error = match copied {
+                Ok(state) => return Ok(Fetched::Backup(state)),
+                Err(error) => error,
+            };
+            // The retention of the running group may have removed the chain of a rehearsal.
+            if fetch.backup.is_none()
+                && matches!(error.code, Code::Corrupted | Code::NotFound)
+                && let Ok(Some(newest)) = archive.newest(group_id, None)
+                && !name.starts_with(&newest.chain)
+            {
+                name = newest.name;
+                continue;
             }
-            self.copy(fetch, &point, copied_count)
-        };
-        let what = format!("group {group_id} cannot begin with the backup {name}");
-        copy().map(Fetched::Backup).map_err(|error| error.prefixed(&what))
+            let what = format!("group {group_id} cannot begin with the backup {name}");
+            return Err(error.prefixed(&what));
+        }
+    }
+
+    /// The group waits for an operator, beside the backups in `own`.
+    fn wait(&self, own: Archive) -> Result<Fetched> {
+        let group_id = self.group.options.group_id;
+        let newest = own.listing(group_id)?.newest();
+        self.backups.waits.first_seen.lock().extend(newest.map(|it| (group_id, it.to_string())));
+        Ok(Fetched::Undecided)
     }
 
     /// `backup_to`, if that has backups of the group.
@@ -237,19 +276,27 @@ impl<'a> Archives<'a> {
         let mut content = Buffer::default();
         let mut keys = Vec::new();
         let mut offset = 0;
-        for block in state.snapshot.blocks.iter() {
+        let mut begun = BTreeSet::new();
+        let has_builder = builder.is_some();
+        let blocks = state.snapshot.blocks.iter().map(|block| {
+            let is_of_keys = offset >= state.snapshot.state_bytes();
+            offset += u64::from(block.bytes);
+            let is_lacking = has_builder && !self.backups.store.may_have_block(&block.hash);
+            let is_due = (is_of_keys || is_lacking) && begun.insert(block.hash);
+            (block, is_of_keys, is_due.then(|| point.objects().begin_block(block)))
+        });
+        for (block, is_of_keys, begun) in read_ahead(blocks, BLOCKS_AHEAD) {
             self.check_wanted(fetch)?;
-            if offset >= state.snapshot.state_bytes() {
-                point.objects().read_block(state, block, &mut content)?;
+            if is_of_keys {
+                point.objects().read_stored_block(block, begun, &mut content)?;
                 keys.extend_from_slice(&content);
             } else if let Some(builder) = builder.as_mut()
                 && !builder.add(*block)?
             {
-                point.objects().read_block(state, block, &mut content)?;
+                point.objects().read_stored_block(block, begun, &mut content)?;
                 builder.put(&block.hash, &content)?;
             }
-            offset += u64::from(block.bytes);
-            *copied_count += 1;
+            count_copy(fetch, point, copied_count);
         }
         Ok(keys)
     }
@@ -272,7 +319,16 @@ impl<'a> Archives<'a> {
             encoded.clear();
             added
         };
-        point.read_entries(|entries, membership| {
+        let may_repeat = |error: &Error, failures| {
+            let is_outage =
+                error.is_temporary() || matches!(error.code, Code::Timeout | Code::Busy);
+            let is_due = is_outage && failures <= INCREMENT_RETRIES_MAX;
+            if is_due && self.check_wanted(fetch).is_ok() {
+                self.backups.system.sleep(INCREMENT_RETRY_DELAY);
+            }
+            is_due && self.check_wanted(fetch).is_ok()
+        };
+        point.read_entries(&may_repeat, |entries, membership| {
             self.check_wanted(fetch)?;
             for entry in entries {
                 if let Some(time_ms) = EntryContent::of(entry).woken_at_ms() {
@@ -286,11 +342,16 @@ impl<'a> Archives<'a> {
                     flush(&mut encoded)?;
                 }
             }
-            *copied_count += 1;
+            count_copy(fetch, point, copied_count);
             Ok(())
         })?;
         flush(&mut encoded).map(|()| last_index)
     }
+}
+
+fn count_copy(fetch: &Fetch, point: &RestorePoint, copied_count: &mut usize) {
+    *copied_count += 1;
+    fetch.percent.store(100 * *copied_count / point.object_count(), Ordering::Relaxed);
 }
 
 /// The state of an on-disk state machine contains its index, and that of the other kinds does not.

@@ -25,8 +25,10 @@
 
 mod fetch;
 mod schedule;
+mod waits;
 mod write;
 
 pub(crate) use fetch::Archives;
 pub use schedule::BackupSchedule;
+pub(crate) use waits::RestoreWaits;
 pub use write::Backups;

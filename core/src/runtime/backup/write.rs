@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::RestoreWaits;
 use crate::backup::{Backup, BackupWriter};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
@@ -26,6 +27,7 @@ pub struct Backups {
     pub supervisor: Arc<Supervisor>,
     pub inbox: Arc<Inbox>,
     pub system: Arc<dyn System>,
+    pub(crate) waits: RestoreWaits,
 }
 
 impl Backups {
@@ -206,7 +208,9 @@ impl Backups {
         let backups = self.clone();
         let lane = if call.is_scheduled() { Lane::ScheduledBackup } else { Lane::Backup };
         self.supervisor.run(lane, "a backup", move |_| {
-            let result = catch_panic("the backup", || work(&backups, &mut call));
+            let result = catch_panic("the backup", || {
+                work(&backups, &mut call)?.map_or(Ok(None), |backup| call.read_back(backup))
+            });
             // A stop fails the state machine's request, which is not its fault.
             let cause = |error| call.group().check_in_service().err().unwrap_or(error);
             match result.map_err(cause).transpose() {

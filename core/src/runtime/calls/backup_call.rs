@@ -7,7 +7,7 @@ use super::completions::{Completions, Invocation};
 use super::group_handle::GroupHandle;
 use crate::backup::{
     Archive, Backup, BackupBaseline, BackupChain, BackupOrigin, BackupWriter, ChainTip, Extension,
-    confirm,
+    RestorePoint, confirm,
 };
 use crate::replica::AppliedLog;
 use crate::security::BackupKey;
@@ -42,8 +42,10 @@ pub(crate) struct BackupCall {
     needs_state: bool,
     /// Only in a call of the schedule.
     on_begun: Option<ChainBegun>,
-    /// The chain in which the schedule has found damage.
+    /// The chain in which the schedule, or this call, has found damage.
     damaged: Option<BackupChain>,
+    /// Whether it reads all that a restore needs, before it succeeds.
+    pub(in crate::runtime) reads_back: bool,
 }
 
 impl BackupCall {
@@ -66,6 +68,7 @@ impl BackupCall {
             needs_state: false,
             on_begun: None,
             damaged: None,
+            reads_back: false,
         }
     }
 
@@ -110,7 +113,7 @@ impl BackupCall {
     /// Fails if the archive must not get a backup of this replica. Otherwise returns whether the
     /// backup must hold its state.
     pub(in crate::runtime) fn admit(&mut self, log: &AppliedLog) -> Result<bool> {
-        self.baseline.check(log.formation, log.applied_index)?;
+        self.baseline.check(log.formation, log.applied_index, &log.membership)?;
         Ok(self.needs_state || self.baseline.tip(log.formation).is_none())
     }
 
@@ -178,6 +181,29 @@ impl BackupCall {
             on_begun(writer.tip());
         }
         Ok(writer)
+    }
+
+    /// Reads a backup back, if that is asked for. `None` if the call must begin again, with a new
+    /// chain. Blocks.
+    pub(in crate::runtime) fn read_back(&mut self, backup: Backup) -> Result<Option<Backup>> {
+        if !self.reads_back {
+            return Ok(Some(backup));
+        }
+        let storage = self.archive()?;
+        let archive = Archive::new(&*storage).with_keys(&self.keys);
+        let point = RestorePoint::named(archive, &backup.name);
+        let Err(error) = point.and_then(|it| it.verify(&|| self.group.check_in_service())) else {
+            return Ok(Some(backup));
+        };
+        let chain = BackupChain::parse(&backup.chain).expect("a backup names its chain");
+        let is_lost = error.code == Code::NotFound || archive.objects(chain)?.is_unusable(&error);
+        // An archive that loses a second chain would lose a third.
+        if !is_lost || self.damaged.replace(chain).is_some() {
+            return Err(error.prefixed("the backup cannot be read back"));
+        }
+        tracing::warn!(group = chain.group_id, %error, "a new chain replaces one that is unusable");
+        self.needs_state = true;
+        Ok(None)
     }
 
     /// Passes the result to the program, on the completion thread.

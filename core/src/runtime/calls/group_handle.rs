@@ -520,6 +520,12 @@ impl GroupHandle {
         })
     }
 
+    /// Whether this replica has a state, and no leader on another node than `own`.
+    pub(crate) fn is_last_to_back_up(&self, own: NodeId) -> bool {
+        let follows = self.published().status.leader.as_ref().is_some_and(|it| it.node_id != own);
+        !follows && self.backup_progress().is_some()
+    }
+
     pub(crate) fn publish_backups(&self, backups: BackupReport) {
         let mut published = self.published();
         let has_other_problems = published.backups.problems != backups.problems;

@@ -12,13 +12,16 @@ use crate::snapshot::SnapshotStore;
 
 /// The budget starts no snapshot while this many are being taken. Each holds a view of its state.
 const SAVES_MAX: usize = 256;
+/// The entries that archives lack may take this part of the free space.
+const UNARCHIVED_SHARE: u64 = 10;
 
 #[derive(Default)]
 pub struct LogBudget {
     /// What each running group held at its last tick. That does not change while it sleeps.
     held: BTreeMap<GroupKey, HeldLog>,
-    /// Their sum.
+    /// Their sums.
     held_bytes: u64,
+    unarchived_bytes: u64,
 }
 
 /// What the budget depends on.
@@ -49,6 +52,11 @@ impl LogBudget {
             // Its snapshots would use up the spare space, which is for its entries.
             let is_exempt = exempt == Some(key);
             self.count(key, if is_exempt { HeldLog::default() } else { replica.held_log() });
+        }
+        if self.unarchived_bytes > 0
+            && let Some(key) = self.most_unarchived(log.status().free_bytes)
+        {
+            groups.step(key, ReplicaEvent::FreeLog { part: LogPart::Unarchived });
         }
         let group_log_bytes = log.compact_after_bytes();
         // No budget is smaller, and the sizes cost a look at every snapshot.
@@ -84,6 +92,16 @@ impl LogBudget {
             self.held.insert(key, held)
         };
         self.held_bytes = self.held_bytes - counted.map_or(0, |it| it.bytes()) + held.bytes();
+        self.unarchived_bytes -= counted.map_or(0, |it| it.unarchived_bytes);
+        self.unarchived_bytes += held.unarchived_bytes;
+    }
+
+    /// The group that must give up the entries which its archive lacks, if one must.
+    fn most_unarchived(&self, free_bytes: u64) -> Option<GroupKey> {
+        if self.unarchived_bytes <= free_bytes / UNARCHIVED_SHARE {
+            return None;
+        }
+        self.held.iter().max_by_key(|(_, held)| held.unarchived_bytes).map(|(key, _)| *key)
     }
 
     /// What to free so that the rest fits the budget. A snapshot that has no room yet waits for a
@@ -176,6 +194,16 @@ mod tests {
         assert_eq!(chosen(ROOMY, &groups), [(1, Unsaved), (3, Unsaved)]);
         let retaining = HeldLog { retained_bytes: 100, ..unsaved(200) };
         assert_eq!(chosen(ROOMY, &[unsaved(150), retaining]), [(1, Retained)]);
+    }
+
+    #[test]
+    fn the_entries_that_archives_lack_take_a_tenth_of_the_free_space_and_no_other_budget() {
+        let mut budget = LogBudget::default();
+        for (key, unarchived_bytes) in [(1, 400), (2, 600)] {
+            budget.count(key, HeldLog { unarchived_bytes, ..HeldLog::default() });
+        }
+        assert_eq!(budget.choose(ROOMY, |_| None), []);
+        assert_eq!([10_000, 9_999].map(|free| budget.most_unarchived(free)), [None, Some(2)]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ use super::closing::Closing;
 use super::health::{self, GroupFacts, NodeFacts, ProblemHistory};
 use super::inventory::GroupInventory;
 use super::monitor::{Monitor, Observations};
+use crate::address::without_dots;
 use crate::diagnostics::counters::{Counters, GroupMetrics};
 use crate::diagnostics::metrics;
 use crate::diagnostics::overview::Overview;
@@ -19,7 +20,7 @@ use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
 use crate::os::socket::OwnedSocket;
-use crate::runtime::backup::{Archives, BackupSchedule, Backups};
+use crate::runtime::backup::{Archives, BackupSchedule, Backups, RestoreWaits};
 use crate::runtime::calls::backup_call::{BackupCall, BackupDone};
 use crate::runtime::calls::completions::{Completions, Invocation};
 use crate::runtime::calls::events::EventDispatcher;
@@ -169,6 +170,7 @@ impl NodeHandle {
             supervisor: supervisor.clone(),
             inbox: inbox.clone(),
             system: system.clone(),
+            waits: RestoreWaits::default(),
         });
         let backup_schedule = BackupSchedule::new(&backups, &completions);
         let store = snapshots.clone();
@@ -269,6 +271,7 @@ impl NodeHandle {
                            keeps its own files";
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
+        options.backup_to.as_deref().map_or(Ok(()), |archive| self.check_archive(archive))?;
         self.check_not_barred(options.group_id)?;
         self.inventory.check_state_deleted(options.group_id)?;
         let key = self.groups.next_key.fetch_add(1, Ordering::Relaxed);
@@ -332,18 +335,35 @@ impl NodeHandle {
         &self,
         group: Arc<GroupHandle>,
         archive: Arc<dyn Storage>,
+        reads_back: bool,
         read: Result<()>,
         done: BackupDone,
     ) {
+        let read = read.and_then(|()| self.check_archive(&*archive));
         group.reserve_continuation();
         let done = self.stores.backup_schedule.watch_manual(&group, &archive, done);
         let archive = self.archive(archive);
-        let call =
+        let mut call =
             Box::new(BackupCall::new(group, self.threads.completions.clone(), archive, done));
+        call.reads_back = reads_back;
         match read {
             Ok(()) => self.stores.backups.begin(call),
             Err(error) => call.finish(Err(error)),
         }
+    }
+
+    /// Refuses an archive that would be lost with the data directory, or be moved away with it.
+    pub(crate) fn check_archive(&self, archive: &dyn Storage) -> Result<()> {
+        let directory = without_dots(&self.config.options.directory);
+        if archive.folder().is_none_or(|folder| !without_dots(folder).starts_with(&directory)) {
+            return Ok(());
+        }
+        let message = format!(
+            "the archive is inside the data directory {}, and would be lost with it: choose a \
+             folder on another host, or a bucket",
+            directory.display()
+        );
+        Err(Error::rejected(Code::InvalidArgument, message))
     }
 
     pub(crate) fn set_backup_keys(&self, keys: Vec<BackupKey>) {
@@ -638,9 +658,7 @@ impl NodeHandle {
         if self.closing.begin() {
             // Each connection tells its client to leave.
             self.threads.control.poller().wake_all();
-            // Only the event loop closes the inbox, and it does that after this command. So the
-            // command is accepted.
-            let _ = self.inbox.command(LoopCommand::Close);
+            self.stores.backup_schedule.close(&self.config.options);
         }
     }
 
@@ -657,7 +675,7 @@ impl NodeHandle {
         self.complete_close(result);
     }
 
-    fn complete_close(&self, result: Result<()>) {
+    pub(in crate::runtime) fn complete_close(&self, result: Result<()>) {
         self.inbox.close();
         self.threads.timers.close();
         // Groups remain only if closing the node failed.
@@ -750,6 +768,14 @@ impl NodeHandle {
 
     pub(in crate::runtime) fn transfers(&self) -> &Arc<TransferRegistry> {
         &self.stores.transfers
+    }
+
+    pub(in crate::runtime) fn backup_schedule(&self) -> &BackupSchedule {
+        &self.stores.backup_schedule
+    }
+
+    pub(crate) fn waits(&self) -> &RestoreWaits {
+        &self.stores.backups.waits
     }
 
     pub(in crate::runtime) fn backups(&self) -> &Arc<Backups> {

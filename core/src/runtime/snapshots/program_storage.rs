@@ -4,23 +4,27 @@
 //! keep running, but its result is ignored. A hanging storage therefore prevents snapshots, but
 //! blocks no other thread for long.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::directory::DirectoryIdentity;
 use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
 use crate::os::memory::Buffer;
 use crate::runtime::supervisor::{Job, Lane, POLL_INTERVAL, STORAGE_CALLS_MAX, Supervisor};
+use crate::types::cancellation::StorageCall;
 use crate::types::error::{Code, Error, Result};
-use crate::types::storage::{OBJECT_BYTES_MAX, Storage};
+use crate::types::storage::{BegunGet, OBJECT_BYTES_MAX, Storage};
 
-/// How long the library waits for a call.
+/// How long the library waits for a call that reports no progress.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long it waits for `list`. There may be hundreds of thousands of names, and only background
 /// jobs wait for them.
 const LIST_WAIT_MAX: Duration = Duration::from_secs(600);
+/// For this long a removal that has timed out may still arrive. S3 accepts no older request.
+const REMOVAL_DELAY_MAX: Duration = Duration::from_secs(900);
 /// Limit on the abandoned calls of a lane that are still running.
 const ABANDONED_MAX: usize = STORAGE_CALLS_MAX / 2;
 /// Maximum length of the cluster name within object names.
@@ -41,6 +45,25 @@ pub(in crate::runtime) struct ProgramStorage {
     is_silent: Arc<AtomicBool>,
     /// The timeout meanwhile, so that `apply` of an in-memory state machine does not stall again.
     silent_wait_max: Duration,
+    /// After this, no call is made or awaited.
+    deadline: Option<Instant>,
+    /// The objects whose removal has timed out, and when.
+    unsure_removals: Arc<Mutex<BTreeMap<String, Instant>>>,
+}
+
+/// A call that has been given to its lane. It is cancelled if nobody waits for it.
+struct BegunCall<T> {
+    job: Job,
+    name: String,
+    answer: Arc<Mutex<Option<Result<T>>>>,
+}
+
+impl<T> Drop for BegunCall<T> {
+    fn drop(&mut self) {
+        if !self.job.is_over() {
+            self.job.cancel();
+        }
+    }
 }
 
 /// The prefix of a node's object names. Nodes may share a storage, and an operator should be able
@@ -71,6 +94,23 @@ impl ProgramStorage {
             abandoned: Mutex::default(),
             is_silent: Arc::default(),
             silent_wait_max: options.election_timeout().min(WAIT_MAX),
+            deadline: None,
+            unsure_removals: Arc::default(),
+        }
+    }
+
+    /// The same archive for calls in `lane`, which end by `deadline`.
+    pub(in crate::runtime) fn until(&self, deadline: Instant, lane: Lane) -> ProgramStorage {
+        ProgramStorage {
+            storage: self.storage.clone(),
+            prefix: self.prefix.clone(),
+            supervisor: self.supervisor.clone(),
+            lane,
+            abandoned: Mutex::default(),
+            is_silent: self.is_silent.clone(),
+            silent_wait_max: self.silent_wait_max,
+            deadline: Some(deadline),
+            unsure_removals: self.unsure_removals.clone(),
         }
     }
 
@@ -95,30 +135,47 @@ impl ProgramStorage {
         name: &str,
         body: impl FnOnce(&dyn Storage, &str) -> Result<T> + Send + 'static,
     ) -> Result<T> {
+        self.wait(self.begin(method, name, body)?)
+    }
+
+    fn begin<T: Send + 'static>(
+        &self,
+        method: &'static str,
+        name: &str,
+        body: impl FnOnce(&dyn Storage, &str) -> Result<T> + Send + 'static,
+    ) -> Result<BegunCall<T>> {
         let name = format!("{}{name}", self.prefix);
         self.check_callable(method, &name)?;
-        let wait_max = match method {
-            _ if self.is_silent.load(Ordering::Relaxed) => self.silent_wait_max,
-            "list" => LIST_WAIT_MAX,
-            _ => WAIT_MAX,
-        };
-        let system = self.supervisor.system();
         let answer = Arc::new(Mutex::new(None));
-        let begun = system.now();
         let storage = self.storage.clone();
         let is_silent = self.is_silent.clone();
         let answer_of_job = answer.clone();
         let name_of_job = name.clone();
         let job = self.supervisor.try_run(self.lane, method, move |job| {
-            let result = job.cancellation().during(|| body(&*storage, &name_of_job));
+            let cancellation = job.cancellation().clone();
+            let job = job.clone();
+            let call =
+                StorageCall { cancellation, on_progress: Some(Arc::new(move || job.progress())) };
+            let result = call.during(|| body(&*storage, &name_of_job));
             let explain = |error| explain(method, &storage.display(&name_of_job), error);
             *answer_of_job.lock() = Some(result.map_err(explain));
             is_silent.store(false, Ordering::Relaxed);
         })?;
+        Ok(BegunCall { job, name, answer })
+    }
+
+    fn wait<T>(&self, call: BegunCall<T>) -> Result<T> {
+        let BegunCall { job, name, answer } = &call;
+        let method = job.label();
+        let wait_max = match method {
+            _ if self.is_silent.load(Ordering::Relaxed) => self.silent_wait_max,
+            "list" => LIST_WAIT_MAX,
+            _ => WAIT_MAX,
+        };
         while !job.is_over() {
-            let waited = system.now().saturating_duration_since(begun);
-            if waited >= wait_max || self.supervisor.is_close_overdue() {
-                return Err(self.abandon(job, name, waited));
+            let waited = job.idle();
+            if waited >= wait_max || self.is_out_of_time() {
+                return Err(self.abandon(job.clone(), name.clone(), waited));
             }
             job.wait(POLL_INTERVAL);
         }
@@ -126,8 +183,32 @@ impl ProgramStorage {
         result.unwrap_or_else(|| Err(invalid_answer(format!("`{method}` panicked for {name}"))))
     }
 
+    fn is_out_of_time(&self) -> bool {
+        let is_late = self.deadline.is_some_and(|at| self.supervisor.system().now() >= at);
+        is_late || self.supervisor.is_close_overdue()
+    }
+
+    fn get_into(&self, name: &str, mut buffer: Vec<u8>) -> BegunGet<'_> {
+        let call = self.begin("get", name, move |storage, name| {
+            buffer.clear();
+            let found = storage.get(name, &mut buffer)?;
+            if buffer.len() > OBJECT_BYTES_MAX {
+                let length = buffer.len();
+                return Err(invalid_answer(format!(
+                    "it returned {length} bytes, more than any object has"
+                )));
+            }
+            Ok((found, buffer))
+        });
+        Box::new(move |content| {
+            let (found, buffer) = self.wait(call?)?;
+            *content = buffer;
+            Ok(found)
+        })
+    }
+
     fn check_callable(&self, method: &str, name: &str) -> Result<()> {
-        if self.supervisor.is_close_overdue() {
+        if self.is_out_of_time() {
             return Err(Error::rejected(Code::Closed, "the node closes, and its storage with it"));
         }
         let running = self.supervisor.running(self.lane);
@@ -196,24 +277,32 @@ impl Storage for ProgramStorage {
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
-        let mut buffer = std::mem::take(content);
-        let (found, buffer) = self.call("get", name, move |storage, name| {
-            buffer.clear();
-            let found = storage.get(name, &mut buffer)?;
-            if buffer.len() > OBJECT_BYTES_MAX {
-                let length = buffer.len();
-                return Err(invalid_answer(format!(
-                    "it returned {length} bytes, more than any object has"
-                )));
-            }
-            Ok((found, buffer))
-        })?;
-        *content = buffer;
-        Ok(found)
+        self.get_into(name, std::mem::take(content))(content)
+    }
+
+    fn begin_get(&self, name: String) -> BegunGet<'_> {
+        self.get_into(&name, Vec::new())
+    }
+
+    fn may_vanish(&self, name: &str) -> bool {
+        let failed_at = self.unsure_removals.lock().get(name).copied();
+        failed_at.is_some_and(|at| self.supervisor.system().now() < at + REMOVAL_DELAY_MAX)
     }
 
     fn remove(&self, name: &str) -> Result<()> {
-        self.call("remove", name, |storage, name| storage.remove(name))?;
+        let unsure = self.unsure_removals.clone();
+        let system = self.supervisor.system().clone();
+        let own_name = name.to_string();
+        self.call("remove", name, move |storage, name| {
+            let removed = storage.remove(name);
+            if removed.as_ref().is_err_and(|error| error.code == Code::Timeout) {
+                let now = system.now();
+                let mut unsure = unsure.lock();
+                unsure.retain(|_, at| now < *at + REMOVAL_DELAY_MAX);
+                unsure.insert(own_name, now);
+            }
+            removed
+        })?;
         if self.lane == Lane::Storage {
             self.supervisor.report_progress(Lane::Save);
         }

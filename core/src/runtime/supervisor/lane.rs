@@ -49,6 +49,8 @@ pub(crate) enum Lane {
     Archive,
     /// Calls one archive of a schedule, so that one that hangs does not delay the others.
     ScheduledArchive(u64),
+    /// Calls the archives for the last increments of a node that closes.
+    LastBackup,
     /// Calls the program's connector.
     Connect,
     /// Queries the identity of nodes that are to be added.
@@ -81,7 +83,7 @@ impl Lane {
             Lane::Timetable => ("libraft-timer", 1),
             Lane::Schedule => ("libraft-archive", SCHEDULED_JOBS_MAX),
             Lane::ScheduledBackup => ("libraft-backup", SCHEDULED_JOBS_MAX),
-            Lane::Storage | Lane::Archive | Lane::ScheduledArchive(_) => {
+            Lane::Storage | Lane::Archive | Lane::ScheduledArchive(_) | Lane::LastBackup => {
                 ("libraft-storage", STORAGE_CALLS_MAX)
             }
             Lane::Connect => ("libraft-connect", CONNECTOR_CALLS_MAX),
@@ -110,6 +112,6 @@ impl Lane {
     }
 
     fn calls_storage(self) -> bool {
-        matches!(self, Lane::Storage | Lane::Archive | Lane::ScheduledArchive(_))
+        matches!(self, Lane::Storage | Lane::Archive | Lane::ScheduledArchive(_) | Lane::LastBackup)
     }
 }

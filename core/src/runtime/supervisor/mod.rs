@@ -246,9 +246,12 @@ impl Supervisor {
         }
     }
 
-    /// The oldest call of the program's storages or connector that has not returned.
+    /// The oldest call of the program's storages or connector that has not returned. Those of the
+    /// last backup come last.
     pub(super) fn running_callback(&self) -> Option<Job> {
-        self.state.lock().jobs_with_threads().find(|job| job.lane().calls_program()).cloned()
+        let state = self.state.lock();
+        let calls = state.jobs_with_threads().filter(|job| job.lane().calls_program());
+        calls.min_by_key(|job| job.lane() == Lane::LastBackup).cloned()
     }
 
     fn enqueue(
@@ -379,7 +382,7 @@ impl LaneQueue {
 }
 
 fn is_abandoned(job: &Job) -> bool {
-    job.lane().may_abandon() && job.hangs()
+    job.lane().may_abandon() && job.hangs() || job.lane() == Lane::LastBackup && job.is_cancelled()
 }
 
 /// Runs `work`, and turns a panic into an error, so that the caller always gets a result.

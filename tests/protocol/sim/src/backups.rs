@@ -30,7 +30,7 @@ pub fn draw_schedule(options: &mut GroupOptions, random: &mut Random) {
         options.backup_key = KEY.to_string();
     }
     if random.once_in(3) {
-        options.backup_retention_ms = random.skewed(1_000, 30_000);
+        options.backup_retention_ms = random.skewed(1_000, 30_000).max(options.backup_interval_ms);
     }
 }
 
@@ -130,8 +130,14 @@ impl World {
             // All members of a later formation are gone, and the operator keeps this one.
             let failure = self.led(group).and_then(|led| led.status.backup_failure);
             let message = failure.map(|it| it.message).unwrap_or_default();
-            if let Some((_, folder)) = message.split_once("raftctl backups remove ") {
+            if let Some((_, folder)) = message.split_once("raftctl backups remove --force ") {
                 drop(Archive::new(&self.archive).remove(folder.trim_end_matches('`')));
+            }
+            // It was recovered before its first backup, so the archive knows no predecessor of it.
+            if message.contains("backups supersede")
+                && let Some(led) = self.led(group)
+            {
+                drop(Archive::new(&self.archive).admit(led.status.group_id, led.status.formation));
             }
         }
     }

@@ -60,6 +60,14 @@ impl System for SimulatedSystem {
         WORLD_BEGINS + Duration::from_micros(self.run.hub.core().now)
     }
 
+    /// The dates of backups. For a while now and then, they are an hour or a year off on one node.
+    fn unix_seconds(&self) -> u64 {
+        const ERRORS: [i64; 11] = [0, 0, 31_536_000, 0, 0, -3_600, 0, 0, -31_536_000, 0, 3_600];
+        let seconds = self.unix_time().as_secs();
+        let turn = seconds as usize / 7 + 4 * self.run.node;
+        seconds.strict_add_signed(ERRORS[turn % ERRORS.len()])
+    }
+
     /// The clock of a node keeps running while its process is paused, so one clock serves for both.
     fn uptime(&self) -> Duration {
         Duration::from_micros(self.shown())

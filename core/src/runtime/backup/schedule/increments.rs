@@ -13,7 +13,7 @@ use crate::types::ids::{Index, Term};
 /// What other jobs and calls have done to the archive.
 pub(super) enum ChainEvent {
     /// A full backup has begun.
-    Begun(ChainTip),
+    Begun(Box<ChainTip>),
     /// It has ended. If it has succeeded, with this chain and size, and it began at this time.
     Ended(Option<(String, u64, i64)>),
     /// The archive or the key is not as the leader remembers it.
@@ -58,7 +58,10 @@ impl OpenChains {
 
     /// The last entry that none of them needs.
     pub(super) fn archived_index(&self) -> Index {
-        self.current.iter().chain(&self.next).map(ChainTip::index).min().unwrap_or(Index::MAX)
+        // The previous one is completed only once there is a current one.
+        let previous = self.current.as_ref().and(self.previous.as_ref());
+        let tips = previous.into_iter().chain(&self.current).chain(&self.next);
+        tips.map(ChainTip::index).min().unwrap_or(Index::MAX)
     }
 
     fn retire_current(&mut self) {
@@ -85,7 +88,7 @@ impl ScheduledJob {
         let mut made_at_ms = None;
         for event in events {
             match event {
-                ChainEvent::Begun(tip) => chains.next = Some(tip),
+                ChainEvent::Begun(tip) => chains.next = Some(*tip),
                 ChainEvent::Ended(None) => chains.next = None,
                 ChainEvent::Ended(Some((chain, state_bytes, begun_ms))) => {
                     let Some(mut tip) =
@@ -146,9 +149,6 @@ impl ScheduledJob {
         let cluster = &self.schedule.backups.cluster;
         let baseline = BackupBaseline::read(archive, cluster, self.group.options.group_id, None)?;
         chains.previous.take_if(|tip| !baseline.listing().reaches(tip.chain(), tip.index()));
-        if let Some(previous) = &mut chains.previous {
-            previous.catch_up(archive, baseline.listing(), log)?;
-        }
         if let Some((tip, _)) = baseline.tip(log.formation) {
             // Another member may have made a backup of entries that this one is about to apply.
             if tip.index() > log.applied_index && tip.index() <= self.applied_log()?.last_index {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::increments::{ChainEvent, OpenChains};
-use super::timetable::{IDLE_INTERVALS, JobKind, Sighting};
+use super::timetable::{JobKind, Sighting};
 use super::{BackupSchedule, ScheduledGroup};
 use crate::backup::{
     Archive, ArchiveListing, BackupChain, BackupPath, Retention, VerificationCache,
@@ -20,22 +20,29 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Term, Uuid};
 use crate::types::storage::Storage;
 
-/// A chain is not read again and again at more than this rate.
-const VERIFIED_BYTES_PER_MS: u64 = 1 << 10;
+/// A chain is read again after an interval for each of this many bytes of its state, and after this
+/// many for each object of the group.
+const READ_BYTES_PER_INTERVAL: u64 = 16 << 10;
+const READ_INTERVALS_PER_OBJECT: u64 = 10;
+/// With the default interval, eight hours and thirty days.
+const READ_INTERVALS_MIN: u64 = 480;
+const READ_INTERVALS_MAX: u64 = 43_200;
 
 /// What a leader has read of its archive.
 #[derive(Default)]
 pub(super) struct Verifications {
     cache: VerificationCache,
-    /// The chain that was last found intact, and when.
+    /// The chain whose reading has begun last, and when.
     last: Option<(BackupChain, i64)>,
+    /// Whether that has yet to reach the chain's end.
+    is_reading: bool,
 }
 
 /// A job, with the state that only it may use while it runs.
 pub(super) enum JobWork {
     Increment { chains: Box<OpenChains>, events: Vec<ChainEvent>, is_due: bool },
     Full { damaged: Option<BackupChain> },
-    Look { current: Option<(BackupChain, Index, u64)>, verifications: Verifications },
+    Look { current: Option<(BackupChain, Index, u64)>, verifications: Box<Verifications> },
 }
 
 /// How a look has ended, if it has not failed.
@@ -80,7 +87,7 @@ impl ScheduledJob {
                 let result = self.attempt(|| self.look(current, &mut verifications));
                 let damaged =
                     current.map(|it| it.0).filter(|it| verifications.cache.has_damage(*it));
-                let record = |it: &mut ScheduledGroup| it.on_looked(verifications, damaged);
+                let record = |it: &mut ScheduledGroup| it.on_looked(*verifications, damaged);
                 match result {
                     Ok(Looked::Outdated) => self.schedule.update(self.group.key, record),
                     result => self.end(JobKind::Look, result.as_ref().err(), true, record),
@@ -89,7 +96,7 @@ impl ScheduledJob {
         }
     }
 
-    fn attempt<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    pub(super) fn attempt<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let result = catch_panic("the backup schedule", work);
         let failure = result.as_ref().err().filter(|error| is_failure(error));
         if let (Some(error), Ok(())) = (failure, self.group.check_in_service()) {
@@ -115,11 +122,12 @@ impl ScheduledJob {
     }
 
     /// Returns what [`ChainEvent::Ended`] says of the backup.
-    fn back_up_state(&self, damaged: Option<BackupChain>) -> Result<(String, u64, i64)> {
+    pub(super) fn back_up_state(&self, damaged: Option<BackupChain>) -> Result<(String, u64, i64)> {
         let BackupSchedule { backups, completions, .. } = &*self.schedule;
         let schedule = self.schedule.clone();
         let key = self.group.key;
-        let on_begun = move |tip| schedule.update(key, |it| it.events.push(ChainEvent::Begun(tip)));
+        let on_begun =
+            move |tip| schedule.update(key, |it| it.events.push(ChainEvent::Begun(Box::new(tip))));
         let backup = self.ask(|done| {
             self.group.reserve_continuation();
             let archive = self.archive.clone();
@@ -140,7 +148,7 @@ impl ScheduledJob {
         let archive = Archive::new(&*self.archive).with_keys(&keys);
         let log = self.applied_log()?;
         let listing = archive.listing(self.group.options.group_id)?;
-        self.schedule.on_listed(listing.object_count());
+        self.schedule.on_listed(self.group.key, listing.object_count());
         let ahead = self.backup_ahead(archive, &listing, &log)?;
         let newest = listing.newest_of(log.formation);
         let mut sighting = self.sighting(newest);
@@ -181,7 +189,7 @@ impl ScheduledJob {
         formation: Uuid,
         (chain, index, state_bytes): (BackupChain, Index, u64),
         retention: Retention,
-        Verifications { cache, last }: &mut Verifications,
+        Verifications { cache, last, is_reading }: &mut Verifications,
     ) -> Result<Looked> {
         let options = &self.group.options;
         let is_newest = listing.newest_state().is_some_and(|state| state.chain == chain);
@@ -195,12 +203,18 @@ impl ScheduledJob {
             return Ok(Looked::Outdated);
         };
         let proceed = || self.group.check_in_service();
-        let pause_ms = (IDLE_INTERVALS * options.backup_interval_ms as i64)
-            .max((state_bytes / VERIFIED_BYTES_PER_MS) as i64);
+        let intervals = (state_bytes / READ_BYTES_PER_INTERVAL)
+            .max(listing.object_count() as u64 * READ_INTERVALS_PER_OBJECT)
+            .clamp(READ_INTERVALS_MIN, READ_INTERVALS_MAX);
+        let pause_ms = (intervals * options.backup_interval_ms) as i64;
         if last.is_none_or(|(last, at_ms)| last != chain || self.begun_ms >= at_ms + pause_ms) {
             cache.expire(chain);
-            cache.verify(archive, &listing, newest, &proceed)?;
             *last = Some((chain, self.begun_ms));
+            *is_reading = true;
+        }
+        if *is_reading {
+            cache.verify(archive, &listing, newest, &proceed)?;
+            *is_reading = false;
         }
         retention.apply(archive, listing, newest, cache, &proceed)?;
         Ok(Looked::Sound)

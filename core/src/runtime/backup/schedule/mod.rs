@@ -5,7 +5,7 @@
 //! publishes their outcome (`timetable.rs`). A group's increments (`increments.rs`) run beside its
 //! other jobs, which may take hours.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -30,6 +30,7 @@ use increments::{ChainEvent, ChainSummary, OpenChains};
 use job::{JobWork, ScheduledJob, Verifications};
 use timetable::{JobKind, Sighting, Timetable};
 
+mod closing;
 mod increments;
 mod job;
 mod timetable;
@@ -57,6 +58,10 @@ struct ScheduleState {
     has_timer: bool,
     /// The time that the looks have used up, less [`LOOKS_SAVED_MS`].
     looks_ms: i64,
+    /// For each [`JobKind`], the groups that were due at the last poll and wait for a job to end.
+    waiting: [VecDeque<GroupKey>; 3],
+    /// While the last increments are written: when the node closes without them.
+    close_at: Option<Instant>,
 }
 
 struct ScheduledGroup {
@@ -78,6 +83,8 @@ struct ScheduledGroup {
     /// The archive needs the entries after this index, and what the replica was told of that.
     archived_index: Index,
     told_index: Index,
+    /// The last backup of a node that closes has all changes up to this index.
+    last_index: Index,
 }
 
 impl BackupSchedule {
@@ -120,6 +127,7 @@ impl BackupSchedule {
             has_new_chain: false,
             archived_index: 0,
             told_index: 0,
+            last_index: 0,
         };
         state.groups.insert(group.key, Box::new(scheduled));
         let had_timer = std::mem::replace(&mut state.has_timer, true);
@@ -189,29 +197,48 @@ impl BackupSchedule {
         }
         due.sort();
         let mut jobs = Vec::new();
+        state.waiting = Default::default();
         for (kind, _, key) in due {
             if running < SCHEDULED_JOBS_MAX && working[kind as usize] < JOBS_MAX[kind as usize] {
                 let job = self.begin(&mut state, key, kind, now_ms);
                 running += usize::from(job.is_some());
                 working[kind as usize] += usize::from(job.is_some());
-                jobs.extend(job);
+                jobs.extend(job.map(|job| (kind, job)));
+            } else {
+                state.waiting[kind as usize].push_back(key);
             }
         }
         state.has_timer = !state.groups.is_empty();
         let has_timer = state.has_timer;
+        let is_close_due = state.close_at.is_some_and(|at| self.backups.system.now() >= at);
         drop(state);
+        if is_close_due {
+            self.let_close();
+        }
         // Dropping an archive runs the program's code, whose panic must not stop the node.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(ended)));
         for command in commands {
             // A closed node compacts nothing.
             let _ = self.backups.inbox.command(command);
         }
-        for (job, work) in jobs {
-            self.backups
-                .supervisor
-                .run(Lane::Schedule, "a scheduled backup", move |_| job.run(work));
+        for (kind, first) in jobs {
+            self.backups.supervisor.run(Lane::Schedule, "a scheduled backup", move |_| {
+                let mut next = Some(first);
+                while let Some((job, work)) = next {
+                    job.run(work);
+                    next = job.schedule.begin_waiting(kind);
+                }
+            });
         }
         has_timer
+    }
+
+    /// The job that takes the place of one that has ended.
+    fn begin_waiting(self: &Arc<Self>, kind: JobKind) -> Option<(ScheduledJob, JobWork)> {
+        let now_ms = self.now_ms();
+        let mut state = self.state.lock();
+        let key = state.waiting[kind as usize].pop_front()?;
+        self.begin(&mut state, key, kind, now_ms)
     }
 
     /// `None` if the job has to wait.
@@ -222,6 +249,10 @@ impl BackupSchedule {
         kind: JobKind,
         now_ms: i64,
     ) -> Option<(ScheduledJob, JobWork)> {
+        // The last increments have taken the place of all jobs.
+        if state.close_at.is_some() {
+            return None;
+        }
         let scheduled = state.groups.get_mut(&key)?;
         let term = scheduled.timetable.term();
         let work = match kind {
@@ -239,7 +270,7 @@ impl BackupSchedule {
                     }
                     state.looks_ms = state.looks_ms.max(now_ms) + LOOK_MS;
                 }
-                let verifications = std::mem::take(&mut scheduled.verifications);
+                let verifications = Box::new(std::mem::take(&mut scheduled.verifications));
                 JobWork::Look { current: scheduled.summary.current, verifications }
             }
         };
@@ -257,7 +288,8 @@ impl BackupSchedule {
         Some((job, work))
     }
 
-    fn on_listed(&self, object_count: usize) {
+    fn on_listed(&self, key: GroupKey, object_count: usize) {
+        self.update(key, |it| it.timetable.on_listed(object_count));
         let now_ms = self.now_ms();
         let mut state = self.state.lock();
         state.looks_ms = state.looks_ms.max(now_ms) + object_count as i64;
@@ -306,8 +338,7 @@ impl ScheduledGroup {
             }
             Some(_) => &[JobKind::Increment, JobKind::Full, JobKind::Look],
         };
-        let works = !stalled.contains(&JobKind::Increment) && self.timetable.is_archive_working();
-        let index = if works { self.archived_index } else { Index::MAX };
+        let index = self.archived_index;
         // The event wakes the group, so it waits until it allows a compaction.
         if index < self.told_index || index.min(progress.snapshot_index) > self.told_index {
             self.told_index = index;

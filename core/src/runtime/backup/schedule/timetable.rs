@@ -18,7 +18,11 @@ const LASTING_FAILURES: u32 = 3;
 /// A backup is overdue after two intervals and this.
 const GRACE_MS: i64 = 10_000;
 /// The archive of a group without news is looked at after this many intervals.
-pub(super) const IDLE_INTERVALS: i64 = 60;
+const IDLE_INTERVALS: i64 = 60;
+/// A look pauses for an interval for each of this many names that the last one has listed, and for
+/// at most a day of default intervals. A leader that adds backups pauses `IDLE_INTERVALS` at most.
+const NAMES_PER_INTERVAL: usize = 16;
+const PAUSE_INTERVALS_MAX: usize = 1440;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum JobKind {
@@ -67,6 +71,8 @@ pub(super) struct Timetable {
     seen: [BackupProgress; 3],
     attempts: [Attempts; 3],
     looked_at_ms: Option<i64>,
+    /// The pause that the size of that look's listing asks for, in intervals.
+    pause_intervals: i64,
     /// The detail of [`ProblemKind::BackupAhead`].
     ahead: Option<String>,
 }
@@ -134,15 +140,36 @@ impl Timetable {
         let applied_index = self.progress.applied_index;
         let Some(looked_at_ms) = self.looked_at_ms else { return i64::MIN };
         let has_snapshot = self.progress.snapshot_index > seen.snapshot_index;
-        if self.attempts[JobKind::Look as usize].failures > 0 || self.ahead.is_some() {
-            looked_at_ms + self.interval_ms.min(RETRY_MS)
+        let failures = self.attempts[JobKind::Look as usize].failures;
+        let retry_ms = self.interval_ms.min(RETRY_MS);
+        let pause_ms = self.pause_intervals.max(1) * self.interval_ms;
+        let idle_ms = IDLE_INTERVALS * self.interval_ms;
+        let has_news = applied_index > self.covered_index.min(seen.applied_index);
+        let delay_ms = if failures > 0 && self.pause_intervals > 0 {
+            (retry_ms << (failures / LASTING_FAILURES).min(32)).min(pause_ms)
+        } else if failures > 0 || self.ahead.is_some() {
+            retry_ms
         } else if has_snapshot && self.term().is_none() {
-            looked_at_ms
-        } else if applied_index > self.covered_index.min(seen.applied_index) {
-            looked_at_ms + self.interval_ms
+            0
+        } else if !has_news {
+            pause_ms.max(idle_ms)
+        } else if self.term().is_some() {
+            pause_ms.min(idle_ms)
+        } else if self.is_overdue(None) {
+            self.interval_ms
         } else {
-            looked_at_ms + IDLE_INTERVALS * self.interval_ms
-        }
+            pause_ms
+        };
+        looked_at_ms + delay_ms
+    }
+
+    pub(super) fn on_listed(&mut self, name_count: usize) {
+        self.pause_intervals = (name_count / NAMES_PER_INTERVAL).min(PAUSE_INTERVALS_MAX) as i64;
+    }
+
+    /// The backups are known to have all changes up to this index.
+    pub(super) fn covered_index(&self) -> Index {
+        self.covered_index
     }
 
     pub(super) fn look_soon(&mut self) {
@@ -153,6 +180,7 @@ impl Timetable {
         self.seen[kind as usize] = self.progress;
         if kind == JobKind::Look {
             self.looked_at_ms = Some(now_ms);
+            self.pause_intervals = 0;
         }
     }
 
@@ -211,14 +239,6 @@ impl Timetable {
         let attempts = &mut self.attempts[JobKind::Full as usize];
         attempts.failures = 0;
         attempts.failure = None;
-    }
-
-    /// Whether the archive may hold back the compaction of the log.
-    pub(super) fn is_archive_working(&self) -> bool {
-        match self.term() {
-            Some(_) => self.attempts[JobKind::Increment as usize].failures == 0,
-            None => self.attempts[JobKind::Look as usize].failures == 0 && !self.is_overdue(None),
-        }
     }
 
     /// Up to the last look, or to `now_ms` if it is given.
@@ -318,7 +338,16 @@ mod tests {
         assert!(look(&mut timetable, 7, -9 * HOUR_MS, 2 * HOUR_MS).problems.is_empty());
         let report = look(&mut timetable, 7, -9 * HOUR_MS, 3 * HOUR_MS);
         assert_eq!(report.problems[0].0, ProblemKind::BackupOverdue);
-        assert!(!timetable.is_archive_working());
+    }
+
+    #[test]
+    fn a_member_lists_as_many_names_in_an_interval_however_large_the_archive_is() {
+        for (name_count, intervals) in [(3, 1), (160, 10), (16_000, 1000)] {
+            let mut timetable = Timetable::new(60_000);
+            look(&mut timetable, 7, 0, 0);
+            timetable.on_listed(name_count);
+            assert_eq!(timetable.look_due_ms(), intervals * 60_000);
+        }
     }
 
     #[test]

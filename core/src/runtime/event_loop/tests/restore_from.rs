@@ -28,6 +28,10 @@ impl System for OneThread {
     }
 
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {
+        // The last backup waits for the event loop.
+        if name == "libraft-task" {
+            return self.0.spawn(name, body);
+        }
         // The schedule of backups would never return.
         if name != "libraft-timer" {
             body();

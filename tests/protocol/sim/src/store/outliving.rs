@@ -150,6 +150,9 @@ impl World {
         let (run, group) = self.run_until_some(judge, |world| {
             world.nodes[0].run().cloned().zip(world.group_on(0, GROUP))
         })?;
+        // The store may have formed anew, beside the backups of an earlier history.
+        let formation = group.status().map_err(failed)?.formation;
+        libraft::backup::Archive::new(&self.archive).admit(GROUP, formation).map_err(failed)?;
         let archive = Arc::new(CalledStore { store: self.archive.clone(), run });
         self.complete(group.backup(archive), judge)
     }

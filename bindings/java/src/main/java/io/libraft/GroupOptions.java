@@ -422,7 +422,8 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * The group stays restorable to any point within this time before its newest backup.
+     * The group stays restorable to any point within this time before its newest backup, even
+     * if a clock jumps. It is 0, or at least {@code backupInterval}.
      *
      * @param backupRetention By default 0.
      * @return this
