@@ -1,8 +1,11 @@
 # Three members of a store on Kubernetes 1.31 or newer. docs/operations/deployment.md explains this
-# file. Build an image with raftctl, sh, sleep and timeout in its PATH, and choose the storage class
-# of kv-backups.
+# file. Build an image with raftctl, sh, sleep and timeout in its PATH, and create a bucket for the
+# backups. If the pods' service account has a role, kv-bucket needs no keys.
 #
 #   kubectl create secret generic kv --from-literal=cluster-key="$(raftctl cluster-key)"
+#   kubectl create secret generic kv-bucket --from-literal=ARCHIVE=s3://my-bucket/kv \
+#     --from-literal=AWS_REGION=... --from-literal=AWS_ACCESS_KEY_ID=... \
+#     --from-literal=AWS_SECRET_ACCESS_KEY=...
 #   kubectl apply -f kubernetes.yml
 
 # Gives each pod the name that the other members and the clients dial.
@@ -18,18 +21,6 @@ spec:
   ports:
     - {name: raft, port: 7001}
     - {name: http, port: 7002}
----
-# The archive, which all members share. It must survive the loss of their volumes.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: kv-backups
-spec:
-  # A network file system, which the user 10001 can write to.
-  storageClassName: nfs
-  accessModes: [ReadWriteMany]
-  resources:
-    requests: {storage: 100Gi}
 ---
 # A pod is evicted only while the two others are ready.
 apiVersion: policy/v1
@@ -105,10 +96,12 @@ spec:
             - --http-address=0.0.0.0:7002
             # To encrypt the archive, add the output of `raftctl backup-key` to the secret as
             # backup-key, keep a copy elsewhere, and pass --backup-key-file=/etc/kv/backup-key.
-            - --backup-to=/mnt/kv-backups
+            - --backup-to=$(ARCHIVE)
             # Every point of the last 7 days, and one of each of 30 days.
             - --option=backup_retention_ms=604800000
             - --option=retained_backup_days=30
+          envFrom:
+            - secretRef: {name: kv-bucket}
           env:
             - name: NODE_ID
               valueFrom:
@@ -148,14 +141,11 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kv}
-            - {name: backups, mountPath: /mnt/kv-backups}
             # Unlike a variable, the file follows changes of the secret.
             - {name: keys, mountPath: /etc/kv, readOnly: true}
             # Some commands of raftctl need it.
             - {name: tmp, mountPath: /tmp}
       volumes:
-        - name: backups
-          persistentVolumeClaim: {claimName: kv-backups}
         - name: keys
           secret: {secretName: kv, defaultMode: 0440}
         - {name: tmp, emptyDir: {}}
