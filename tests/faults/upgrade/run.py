@@ -190,11 +190,16 @@ def upgrade(site):
     go_on()
     site.until(third, "snapshot", "--group", str(LEDGER))
     site.stop(third)
-    refused = site.capture(*site.command(third, OLD))
-    assert "use the newer one that wrote it" in refused.stderr, refused.stderr
+    site.start(third, OLD)
+
+    def refused_count():
+        return site.raftctl(third, "health").stdout.count("this node is too old for the group")
+
+    third.wait_for("the refusals", lambda: refused_count() == 4)
+    third.kill()
     site.start(third, NEW)
     site.until(third, "ready")
-    passed("the older release refuses the directory, which the newer one opens again")
+    passed("the older release refuses the groups, which the newer one opens again")
 
     outcomes = go_on()
     load.kill()
