@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 
 use super::counters::{BOUNDS_US, Counters, Histogram};
 use super::overview::{GroupCounts, GroupOverview, Overview};
+use super::printable::printable;
 use crate::types::error::Code;
 use crate::types::ids::NodeId;
 use crate::types::problem::ProblemKind;
@@ -433,9 +434,9 @@ fn seconds(milliseconds: u64) -> f64 {
     milliseconds as f64 / 1e3
 }
 
-/// Escapes the three characters that need a backslash in a label value.
+/// A label value. People read metrics in terminals, so it has no control characters.
 fn escaped(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+    printable(value, usize::MAX).replace('\\', "\\\\").replace('"', "\\\"")
 }
 
 /// The output and the name of the current metric. Writing to a string cannot fail.
@@ -543,6 +544,12 @@ mod tests {
     }
 
     #[test]
+    fn control_characters_in_a_label_are_spelled_out() {
+        let metric = Metric::gauge("jobs", "Jobs.", 1.0).with_label("queue", "\u{1b}\r\n\u{202e}");
+        assert_eq!(metric.labels, [r#"queue="\\u{1b}\\r\\n\\u{202e}""#]);
+    }
+
+    #[test]
     fn buckets_add_up_and_every_line_has_the_form_that_prometheus_reads() {
         let sync = Histogram::default();
         for length_us in [50, 200, 200, 9_000_000] {
@@ -552,7 +559,7 @@ mod tests {
         trip.observe(Duration::from_micros(300));
         let round_trips = &BTreeMap::from([(3, trip)]);
         let of_node = NodeMetrics { counters: &Counters::default(), sync: &sync, round_trips };
-        let node = NodeStatus { cluster: "a \"b\"\n".to_string(), ..Default::default() };
+        let node = NodeStatus { cluster: "a \"b\"".to_string(), ..Default::default() };
         let metrics = GroupMetrics::default();
         metrics.note_snapshot(40, || 1_000);
         metrics.note_snapshot(40, || 1_900);
@@ -568,7 +575,7 @@ mod tests {
             "libraft_peer_round_trip_seconds_count{peer=\"3\"} 1",
             "libraft_group_snapshot_age_seconds{group=\"7\"} 1000",
         ] {
-            let line = line.replace('{', r#"{cluster="a \"b\"\n","#).replace(",}", "}");
+            let line = line.replace('{', r#"{cluster="a \"b\"","#).replace(",}", "}");
             assert!(text.lines().any(|found| found == line), "{line} is missing in:\n{text}");
         }
         for line in text.lines().filter(|line| !line.starts_with('#')) {
