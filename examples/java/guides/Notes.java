@@ -9,7 +9,7 @@ import java.nio.file.*;
 public class Notes implements StateMachine {
     static final Path FOLDER = Path.of("notes-state");
 
-    public Object[] apply(Entries entries) throws IOException {
+    public EntryResult[] apply(Entries entries) throws IOException {
         for (Entry entry : entries) {
             Files.write(FOLDER.resolve(Long.toString(entry.index())), entry.bytes());
         }

@@ -12,19 +12,19 @@ public class Bank implements StateMachine {
 
     private final Map<String, Long> balances = new TreeMap<>();
 
-    public Object[] apply(Entries entries) {
-        return entries.stream().map(this::execute).toArray();
+    public EntryResult[] apply(Entries entries) {
+        return entries.map(this::execute);
     }
 
     // `execute` parses a command, and calls this. A withdrawal is negative.
-    private Object change(String account, long cents) {
+    private EntryResult change(String account, long cents) {
         long balance = balances.getOrDefault(account, 0L) + cents;
         if (balance < 0) return new Refusal("insufficient funds");
         balances.put(account, balance);
-        return Long.toString(balance).getBytes(UTF_8);
+        return EntryResult.of(Long.toString(balance).getBytes(UTF_8));
     }
 
-    private Object execute(Entry entry) {
+    private EntryResult execute(Entry entry) {
         Matcher command = COMMAND.matcher(new String(entry.bytes(), UTF_8));
         if (!command.matches()) {
             return new Refusal("give an account's name, and a positive number of cents");

@@ -75,6 +75,39 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
         return withColumn(EFFECT_AT, new byte[] {1});
     }
 
+    /**
+     * Applies the entries one by one, in order.
+     *
+     * @param <E> what the handler may throw
+     * @param handler applies one entry
+     * @return the results, for {@link StateMachine#apply} to return
+     * @throws E if the handler does
+     */
+    public <E extends Exception> EntryResult[] map(Handler<E> handler) throws E {
+        EntryResult[] results = new EntryResult[count];
+        for (int position = 0; position < count; position++) {
+            results[position] = handler.apply(get(position));
+        }
+        return results;
+    }
+
+    /**
+     * The argument of {@link #map}.
+     *
+     * @param <E> what it may throw
+     */
+    @FunctionalInterface
+    public interface Handler<E extends Exception> {
+        /**
+         * Applies one entry.
+         *
+         * @param entry the entry
+         * @return its result; null for an empty one
+         * @throws E stops the group on this node
+         */
+        EntryResult apply(Entry entry) throws E;
+    }
+
     private Entries withColumn(int at, byte[] value) {
         ByteBuffer copy = ByteBuffer.wrap(flat.clone());
         for (int position = 0; position < count; position++) {

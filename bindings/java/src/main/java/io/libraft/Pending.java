@@ -5,8 +5,11 @@ import java.time.temporal.ChronoUnit;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 
 /**
@@ -25,8 +28,8 @@ import java.util.function.Function;
  * any {@code CompletableFuture}. While one blocks in another way, the others wait. If the node has
  * {@linkplain Node#open(NodeOptions, Executor, Duration) an executor}, it runs them all.
  *
- * <p>In a callback of the library, waiting fails with {@link ErrorCode#WOULD_DEADLOCK}. The call
- * continues.
+ * <p>In a callback of the library, waiting fails with {@link ErrorCode#WOULD_DEADLOCK}, also for
+ * any future that a method of this one derives. The call continues.
  *
  * @param <T> the result
  */
@@ -80,9 +83,29 @@ public final class Pending<T> extends CompletableFuture<T> {
     }
 
     @Override
+    public T get(long timeout, TimeUnit unit)
+            throws InterruptedException, ExecutionException, TimeoutException {
+        if (timeout > 0) {
+            checkMayWait();
+        }
+        return super.get(timeout, unit);
+    }
+
+    @Override
     public T join() {
         checkMayWait();
         return super.join();
+    }
+
+    @Override
+    public <U> CompletableFuture<U> newIncompleteFuture() {
+        return new Pending<>(null, null, null);
+    }
+
+    /** Returns a {@link #copy}, which keeps the guard against deadlock. */
+    @Override
+    public CompletionStage<T> minimalCompletionStage() {
+        return copy();
     }
 
     static <T> Pending<T> refused(RuntimeException error) {

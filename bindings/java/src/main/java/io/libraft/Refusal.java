@@ -9,4 +9,4 @@ package io.libraft;
  *
  * @param message that of the caller's exception; it is cut after 4096 bytes of UTF-8
  */
-public record Refusal(String message) {}
+public record Refusal(String message) implements EntryResult {}

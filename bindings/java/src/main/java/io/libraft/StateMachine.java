@@ -40,8 +40,9 @@ public interface StateMachine {
      *
      * @param entries the entries to apply, in order
      * @return a result for each entry, which completes the future of the proposal on the node that
-     *     proposed it: a {@code byte[]}, a {@link Refusal}, or null for an empty result. The array
-     *     may be null if all results are empty. Declare {@code byte[][]} if you refuse no entry.
+     *     proposed it. Declare {@code EntryResult[]} and use {@link Entries#map}, or {@code
+     *     byte[][]} if you refuse no entry. Null is an empty result, and the array may be null if
+     *     all are. A result of any other type becomes a {@link Refusal} that names the type.
      * @throws Exception stops the group on this node
      */
     Object[] apply(Entries entries) throws Exception;

@@ -73,16 +73,23 @@ final class ValueWriter {
                 writeBytes(ValueTag.BYTES, bytes);
             } else if (result == null) {
                 tag(ValueTag.NOTHING);
-            } else if (result instanceof Refusal refusal) {
-                String message = String.valueOf(refusal.message());
-                writeBytes(ValueTag.TEXT, message.getBytes(StandardCharsets.UTF_8));
+            } else if (result instanceof EntryResult.Answer answer) {
+                writeBytes(ValueTag.BYTES, answer.bytes());
             } else {
-                String type = result.getClass().getName();
-                throw new IllegalStateException(
-                        "apply returned a " + type + ": return a byte[], a Refusal or null");
+                writeBytes(ValueTag.TEXT, refusal(result).getBytes(StandardCharsets.UTF_8));
             }
         }
         return this;
+    }
+
+    /** Results are no part of the state, so one of the wrong type need not stop the group. */
+    private static String refusal(Object result) {
+        if (result instanceof Refusal refusal) {
+            return String.valueOf(refusal.message());
+        }
+        return "the entry was applied, but its result is a "
+                + result.getClass().getTypeName()
+                + ": return an EntryResult or a byte[] from apply";
     }
 
     ValueWriter writeFailure(ErrorCode code, String message) {

@@ -3,6 +3,7 @@ package counters;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.libraft.Entries;
+import io.libraft.EntryResult;
 import io.libraft.Refusal;
 import io.libraft.StateMachine;
 
@@ -19,11 +20,11 @@ class Counters implements StateMachine {
     private final Map<String, Long> values = new TreeMap<>();
 
     @Override
-    public Object[] apply(Entries entries) {
-        return entries.stream().map(entry -> add(new String(entry.bytes(), UTF_8))).toArray();
+    public EntryResult[] apply(Entries entries) {
+        return entries.map(entry -> add(new String(entry.bytes(), UTF_8)));
     }
 
-    private Object add(String command) {
+    private EntryResult add(String command) {
         if (!command.matches("-?[0-9]{1,10} .{1,200}")) {
             return new Refusal("a name has 1 to 200 characters, and an amount up to 10 digits");
         }
@@ -33,7 +34,7 @@ class Counters implements StateMachine {
             return new Refusal(words[1] + " would be negative");
         }
         values.put(words[1], value);
-        return Long.toString(value).getBytes(UTF_8);
+        return EntryResult.of(Long.toString(value).getBytes(UTF_8));
     }
 
     @Override
