@@ -247,7 +247,8 @@
 // at the same time, quick ones too, unless their comment says otherwise: so guard what groups
 // share. Completion callbacks, the log callback, `destroy`, `release_snapshot` and the callbacks of
 // a storage may also run inside a function that the program calls. No exception or longjmp may
-// leave a callback.
+// leave a callback. On the library's threads, a callback has at least 8 MiB of stack: see the
+// node's `callback_stack_bytes`.
 //
 // Threads that run callbacks take the signal mask of the thread that opened the node, except that
 // they always block SIGPIPE and SIGXFSZ, and never a fault signal such as SIGSEGV. The library
@@ -550,6 +551,8 @@
 #define LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP 316
 // This node has asked to join the group, so far in vain.
 #define LIBRAFT_PROBLEM_JOIN_FAILS 317
+// This node has joined, but the group cannot lose a voter to it yet.
+#define LIBRAFT_PROBLEM_JOINING 318
 // The group has no leader that this node knows.
 #define LIBRAFT_PROBLEM_NO_LEADER 401
 // The leader commits nothing.
@@ -584,6 +587,8 @@
 #define LIBRAFT_PROBLEM_CLASS_DIFFERS 510
 // The leader's class cannot run a timer of a replicated object.
 #define LIBRAFT_PROBLEM_TIMER_WAITS 511
+// `apply` has returned other results here than on another member.
+#define LIBRAFT_PROBLEM_RESULTS_DIFFER 512
 // The catalog has not started the groups of this node yet.
 #define LIBRAFT_PROBLEM_CATALOG_STARTING 601
 // The catalog has lost groups, and no node runs them.
@@ -1121,11 +1126,13 @@ typedef struct libraft_initial_member {
 // - `entry_cache_bytes`: How many bytes of entries are kept in memory, for followers and for the
 //   state machine. By default 32 MiB.
 // - `snapshot_entries`: An automatic snapshot is taken after this many entries. 0 means that the
-//   entry count never triggers one. By default 100,000.
+//   entry count never triggers one. At its default, this limit also waits until the log is as
+//   large as the last snapshot, as long as the node has room for that log. By default 100,000.
 // - `snapshot_log_bytes`: An automatic snapshot is taken after this many bytes of log. It comes
 //   sooner if that is more than a quarter of the journal (`segment_bytes` times `segments_max`),
 //   if the disk is small, or if the logs of all groups together grow too large. 0 means that the
-//   size of the log never triggers one. By default 128 MiB.
+//   size of the log never triggers one. At its default, this limit also waits until the log is as
+//   large as the last snapshot, as long as the node has room for that log. By default 128 MiB.
 // - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
 //   slightly lagging follower needs no snapshot. Fewer stay if they exceed `snapshot_log_bytes`,
 //   or if the logs of all groups together grow too large. By default 10,000.
@@ -1300,7 +1307,7 @@ typedef int32_t (*libraft_restore_snapshot_callback)(void *user_data,
 
 // Frees a view that prepare_snapshot made. Called exactly once for each view, whether it was saved
 // or not. This may happen inside a call of the program to libraft_request_complete or
-// libraft_request_set_snapshot.
+// libraft_request_set_snapshot. restore_snapshot is called only when all views are released.
 typedef void (*libraft_release_snapshot_callback)(void *user_data, void *snapshot);
 
 // Answers a query: set the answer with libraft_results_set, at position 0. The state includes
@@ -1506,6 +1513,9 @@ typedef struct libraft_credentials {
 // - `snapshot_compression`: Compresses the snapshots that this node stores or sends, with
 //   Zstandard. Every node reads both forms, so you may change this at any start, node by node.
 //   What is already stored stays as it is. Backups are compressed without it. By default 0.
+// - `callback_stack_bytes`: How much stack a callback has on the threads of this node. It has more
+//   if the limit of the process (`ulimit -s`) is higher. Only the part that is used takes memory.
+//   By default 8 MiB; from 8 MiB to 1 GiB.
 typedef const char *libraft_node_tuning;
 
 // The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
@@ -2204,10 +2214,11 @@ int32_t libraft_remove_backups(const struct libraft_storage *archive, const char
                                const struct libraft_call_options *how, struct libraft_call **call,
                                struct libraft_error **error);
 
-// Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
-// call has timed out. A long-running callback should poll this and return early; its result is
-// then ignored. Snapshot reads and writes also fail once it is cancelled. Returns 0 otherwise, and
-// 1 for a request that was answered. Any callback may pass its request.
+// Returns 1 if the request was cancelled: the group has stopped, the node is closing, a restore
+// waits for the view that is being saved, or a storage call has timed out. A long-running callback
+// should poll this and return early; its result is then ignored. Snapshot reads and writes also
+// fail once it is cancelled. Returns 0 otherwise, and 1 for a request that was answered. Any
+// callback may pass its request.
 int32_t libraft_request_cancelled(const struct libraft_request *request);
 
 // Answers a request to a state machine: one for which a callback returned LIBRAFT_PENDING, or one

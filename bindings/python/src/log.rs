@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use libraft::internals::lock::Mutex;
 use libraft::internals::os::process::{SignalMask, with_signals_blocked};
+use libraft::internals::os::thread::{self, STACK_BYTES_MIN};
 use libraft::internals::process_local::ProcessLocal;
 use libraft::logging::{LogLevel, LogRecord};
 use libraft_shared::LogQueue;
@@ -50,7 +51,7 @@ pub fn start() {
             });
         }
     };
-    let thread = std::thread::Builder::new().name("libraft-log".to_string());
+    let thread = thread::builder("libraft-log", STACK_BYTES_MIN);
     // If there is no memory for the thread, there is no log. The node works anyway.
     if with_signals_blocked(|| thread.spawn(deliver)).is_err() {
         return;

@@ -136,6 +136,9 @@ pub struct NodeOptions {
     /// centre. A catalog spreads the voters of each group over the zones. At most 64 bytes. By
     /// default, it is the host of the node's address.
     pub zone: String,
+    /// How much stack a callback has on the threads of this node. It has more if the limit of the
+    /// process (`ulimit -s`) is higher. Only the part that is used takes memory.
+    pub callback_stack_bytes: u64,
 }
 
 impl NodeOptions {
@@ -220,6 +223,7 @@ impl Default for NodeOptions {
             clients_max: 0,
             snapshot_compression: false,
             zone: String::new(),
+            callback_stack_bytes: 8 << 20,
         }
     }
 }
@@ -274,12 +278,14 @@ pub struct GroupOptions {
     /// How many bytes of entries are kept in memory, for followers and for the state machine.
     pub entry_cache_bytes: u64,
     /// An automatic snapshot is taken after this many entries. 0 means that the entry count never
-    /// triggers one.
+    /// triggers one. At its default, this limit also waits until the log is as large as the last
+    /// snapshot, as long as the node has room for that log.
     pub snapshot_entries: u64,
     /// An automatic snapshot is taken after this many bytes of log. It comes sooner if that is more
     /// than a quarter of the journal (`segment_bytes` times `segments_max`), if the disk is small,
     /// or if the logs of all groups together grow too large. 0 means that the size of the log never
-    /// triggers one.
+    /// triggers one. At its default, this limit also waits until the log is as large as the last
+    /// snapshot, as long as the node has room for that log.
     pub snapshot_log_bytes: u64,
     /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
     /// follower needs no snapshot. Fewer stay if they exceed `snapshot_log_bytes`, or if the logs
@@ -429,8 +435,8 @@ impl Default for GroupOptions {
             unapplied_bytes_max: 256 << 20,
             inflight_bytes_max: 16 << 20,
             entry_cache_bytes: 32 << 20,
-            snapshot_entries: 100_000,
-            snapshot_log_bytes: 128 << 20,
+            snapshot_entries: SNAPSHOT_ENTRIES_DEFAULT,
+            snapshot_log_bytes: SNAPSHOT_LOG_BYTES_DEFAULT,
             retained_entries: 10_000,
             proposal_timeout_ms: 10_000,
             idempotency_window_ms: 600_000,
@@ -493,6 +499,7 @@ ranges!(NodeOptions {
     snapshot_transfers_max: 1..=256,
     memory_bytes_max: 1 << 20..=1 << 50,
     clients_max: 0..=65_536,
+    callback_stack_bytes: 8 << 20..=1 << 30,
 });
 
 ranges!(GroupOptions {
@@ -515,6 +522,8 @@ ranges!(GroupOptions {
     evaluate_timeout_ms: 1..=DAY_MS,
 });
 
+pub(crate) const SNAPSHOT_ENTRIES_DEFAULT: u64 = 100_000;
+pub(crate) const SNAPSHOT_LOG_BYTES_DEFAULT: u64 = 128 << 20;
 const ID_MAX: u64 = (1 << 62) - 1;
 /// The largest `proposal_bytes_max`: a frame must hold an entry.
 const PROPOSAL_BYTES_LIMIT: u64 = 32 << 20;

@@ -10,6 +10,7 @@ pub(crate) mod roots;
 pub(crate) mod slabs;
 pub(crate) mod spin;
 pub mod stream;
+pub mod thread;
 pub mod thread_exit;
 #[cfg(unix)]
 mod unix;

@@ -52,7 +52,7 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
     };
     let block_sizes = BlockSizes::default();
     let seed = random.next();
-    let for_jobs = Arc::new(OperatingSystem::default());
+    let for_jobs = Arc::new(OperatingSystem::new(options.callback_stack_bytes));
     let storage = catch_panic("opening the log and the snapshots", || {
         NodeStorage::open(&options, directory.identity(), disks, block_sizes, seed, for_jobs)
     })?;
@@ -73,7 +73,7 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
         address: sockets.local_address().to_string(),
         network: Transport::new(Box::new(sockets), transport),
         waker: Box::new(waker),
-        system: Arc::new(OperatingSystem::default()),
+        system: Arc::new(OperatingSystem::new(options.callback_stack_bytes)),
         security,
     };
     let identity = directory.identity().clone();
@@ -111,7 +111,7 @@ fn start_threads(
 ) -> Result<()> {
     let (report, reported) = mpsc::sync_channel(1);
     let worker_node = node.clone();
-    let worker = spawn("libraft-worker", SignalMask::current(), move || {
+    let worker = spawn_for(node, "libraft-worker", move || {
         run_worker(&worker_node, loop_lock, directory, &report);
     })?;
     let ended = || Err(Error::rejected(Code::Internal, "the worker thread ended at once"));
@@ -190,7 +190,7 @@ fn start_auxiliary_threads(
 ) -> Result<AuxiliaryThreads> {
     let for_thread = node.clone();
     let run = move || for_thread.completions().run(Some(for_thread.inbox()));
-    let completion = spawn("libraft-notify", SignalMask::current(), run)?;
+    let completion = spawn_for(node, "libraft-notify", run)?;
     match start_machines_and_standby(node, loop_lock) {
         Ok(standby) => Ok(AuxiliaryThreads { completion, standby }),
         Err(error) => {
@@ -213,6 +213,14 @@ fn start_machines_and_standby(
     }
     node.control().poller().start(node.system())?;
     let loop_lock = loop_lock.clone();
-    let node = node.clone();
-    spawn("libraft-standby", SignalMask::current(), move || loop_lock.stand_by(&node))
+    let for_thread = node.clone();
+    spawn_for(node, "libraft-standby", move || loop_lock.stand_by(&for_thread))
+}
+
+fn spawn_for(
+    node: &NodeHandle,
+    name: &str,
+    body: impl FnOnce() + Send + 'static,
+) -> Result<JoinHandle<()>> {
+    spawn(name, node.options().callback_stack_bytes, SignalMask::current(), body)
 }

@@ -13,6 +13,7 @@ use object_store::{ObjectStoreExt, PutPayload};
 
 use crate::diagnostics::printable::printable;
 use crate::os::fork::fork_generation;
+use crate::os::thread::{self, STACK_BYTES_MIN};
 use crate::types::cancellation::StorageCall;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
@@ -63,7 +64,7 @@ impl S3Storage {
             Ok(call.during(|| runtime.block_on(work(&self.client, self.key(name)))))
         };
         let result = std::thread::scope(|scope| {
-            let thread = std::thread::Builder::new().name("libraft-s3".into());
+            let thread = thread::builder("libraft-s3", STACK_BYTES_MIN);
             let ended = thread.spawn_scoped(scope, run)?.join();
             ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         });

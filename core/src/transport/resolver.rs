@@ -8,11 +8,11 @@
 use std::fmt::Display;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread;
 
 use super::sockets::Resolved;
 use crate::options::address::parse;
 use crate::os::process::with_signals_blocked;
+use crate::os::thread::{self, STACK_BYTES_MIN};
 use crate::types::error::{Code, Error, Result};
 
 /// Resolves an address. Blocks. The result is never empty.
@@ -45,7 +45,7 @@ pub fn resolve_on_thread(address: &str, done: Box<dyn FnOnce(Result<Vec<SocketAd
     let (sender, receiver) = channel::<Box<dyn FnOnce(_) + Send>>();
     let name = address.to_string();
     let work = move || receiver.recv().map(|done| done(resolve(&name)));
-    let builder = thread::Builder::new().name("libraft-resolve".to_string());
+    let builder = thread::builder("libraft-resolve", STACK_BYTES_MIN);
     match with_signals_blocked(|| builder.spawn(work)) {
         Ok(_) => {
             let _ = sender.send(done);

@@ -46,6 +46,9 @@ use crate::boundary::{self, Input, Out};
 /// - `snapshot_compression`: Compresses the snapshots that this node stores or sends, with
 ///   Zstandard. Every node reads both forms, so you may change this at any start, node by node.
 ///   What is already stored stays as it is. Backups are compressed without it. By default 0.
+/// - `callback_stack_bytes`: How much stack a callback has on the threads of this node. It has more
+///   if the limit of the process (`ulimit -s`) is higher. Only the part that is used takes memory.
+///   By default 8 MiB; from 8 MiB to 1 GiB.
 pub type libraft_node_tuning = *const c_char;
 
 /// The options of a group that are set by name: see TUNING.
@@ -64,11 +67,13 @@ pub type libraft_node_tuning = *const c_char;
 /// - `entry_cache_bytes`: How many bytes of entries are kept in memory, for followers and for the
 ///   state machine. By default 32 MiB.
 /// - `snapshot_entries`: An automatic snapshot is taken after this many entries. 0 means that the
-///   entry count never triggers one. By default 100,000.
+///   entry count never triggers one. At its default, this limit also waits until the log is as
+///   large as the last snapshot, as long as the node has room for that log. By default 100,000.
 /// - `snapshot_log_bytes`: An automatic snapshot is taken after this many bytes of log. It comes
 ///   sooner if that is more than a quarter of the journal (`segment_bytes` times `segments_max`),
 ///   if the disk is small, or if the logs of all groups together grow too large. 0 means that the
-///   size of the log never triggers one. By default 128 MiB.
+///   size of the log never triggers one. At its default, this limit also waits until the log is as
+///   large as the last snapshot, as long as the node has room for that log. By default 128 MiB.
 /// - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
 ///   slightly lagging follower needs no snapshot. Fewer stay if they exceed `snapshot_log_bytes`,
 ///   or if the logs of all groups together grow too large. By default 10,000.
@@ -570,6 +575,9 @@ pub const LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP: i32 = 316;
 /// This node has asked to join the group, so far in vain.
 pub const LIBRAFT_PROBLEM_JOIN_FAILS: i32 = 317;
 
+/// This node has joined, but the group cannot lose a voter to it yet.
+pub const LIBRAFT_PROBLEM_JOINING: i32 = 318;
+
 /// The group has no leader that this node knows.
 pub const LIBRAFT_PROBLEM_NO_LEADER: i32 = 401;
 
@@ -620,6 +628,9 @@ pub const LIBRAFT_PROBLEM_CLASS_DIFFERS: i32 = 510;
 
 /// The leader's class cannot run a timer of a replicated object.
 pub const LIBRAFT_PROBLEM_TIMER_WAITS: i32 = 511;
+
+/// `apply` has returned other results here than on another member.
+pub const LIBRAFT_PROBLEM_RESULTS_DIFFER: i32 = 512;
 
 /// The catalog has not started the groups of this node yet.
 pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;

@@ -119,7 +119,7 @@ pub type libraft_query_callback = Option<
 
 /// Frees a view that prepare_snapshot made. Called exactly once for each view, whether it was saved
 /// or not. This may happen inside a call of the program to libraft_request_complete or
-/// libraft_request_set_snapshot.
+/// libraft_request_set_snapshot. restore_snapshot is called only when all views are released.
 pub type libraft_release_snapshot_callback =
     Option<unsafe extern "C" fn(user_data: *mut c_void, snapshot: *mut c_void)>;
 

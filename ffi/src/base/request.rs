@@ -404,10 +404,11 @@ pub unsafe extern "C" fn libraft_request_set_message(
     }
 }
 
-/// Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
-/// call has timed out. A long-running callback should poll this and return early; its result is
-/// then ignored. Snapshot reads and writes also fail once it is cancelled. Returns 0 otherwise, and
-/// 1 for a request that was answered. Any callback may pass its request.
+/// Returns 1 if the request was cancelled: the group has stopped, the node is closing, a restore
+/// waits for the view that is being saved, or a storage call has timed out. A long-running callback
+/// should poll this and return early; its result is then ignored. Snapshot reads and writes also
+/// fail once it is cancelled. Returns 0 otherwise, and 1 for a request that was answered. Any
+/// callback may pass its request.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_request_cancelled(request: *const libraft_request) -> i32 {
     boundary::value(1, || {

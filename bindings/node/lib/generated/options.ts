@@ -165,6 +165,12 @@ export interface NodeOptions {
    * the host of the node's address.
    */
   zone?: string | undefined;
+  /**
+   * How much stack a callback has on the threads of this node. It has more if the limit of the
+   * process (`ulimit -s`) is higher. Only the part that is used takes memory. By default 8 MiB;
+   * from 8 MiB to 1 GiB.
+   */
+  callbackStackBytes?: number | undefined;
 }
 
 /** @internal */
@@ -200,6 +206,7 @@ export const nodeOptionNames = [
   'clientsMax',
   'snapshotCompression',
   'zone',
+  'callbackStackBytes',
 ];
 
 /**
@@ -253,14 +260,16 @@ export interface GroupOptions {
   entryCacheBytes?: number | undefined;
   /**
    * An automatic snapshot is taken after this many entries. 0 means that the entry count never
-   * triggers one. By default 100,000.
+   * triggers one. At its default, this limit also waits until the log is as large as the last
+   * snapshot, as long as the node has room for that log. By default 100,000.
    */
   snapshotEntries?: number | undefined;
   /**
    * An automatic snapshot is taken after this many bytes of log. It comes sooner if that is more
    * than a quarter of the journal (`segmentBytes` times `segmentsMax`), if the disk is small, or if
    * the logs of all groups together grow too large. 0 means that the size of the log never triggers
-   * one. By default 128 MiB.
+   * one. At its default, this limit also waits until the log is as large as the last snapshot, as
+   * long as the node has room for that log. By default 128 MiB.
    */
   snapshotLogBytes?: number | undefined;
   /**

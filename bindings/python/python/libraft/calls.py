@@ -59,6 +59,7 @@ class Node(idioms.NodeIdioms):
         clients_max: int = 0,
         snapshot_compression: bool = False,
         zone: str | None = None,
+        callback_stack_bytes: int = 8388608,
         timeout: Duration | None = DEFAULT,
     ) -> Node:
         """Opens a node: opens its data directory, recovers the log, and listens for connections.
@@ -156,6 +157,9 @@ class Node(idioms.NodeIdioms):
             zone: The name that nodes share if they may fail together, such as that of a rack or a
                 data centre. A catalog spreads the voters of each group over the zones. At most 64
                 bytes. By default, it is the host of the node's address.
+            callback_stack_bytes: How much stack a callback has on the threads of this node. It has
+                more if the limit of the process (`ulimit -s`) is higher. Only the part that is used
+                takes memory. By default 8 MiB; from 8 MiB to 1 GiB.
         """
         options = {
             "cluster": cluster,
@@ -188,6 +192,7 @@ class Node(idioms.NodeIdioms):
             "clients_max": clients_max,
             "snapshot_compression": snapshot_compression,
             "zone": zone,
+            "callback_stack_bytes": callback_stack_bytes,
         }
         return run("Runtime.open_node", timeout, RUNTIME, options)
 
@@ -264,11 +269,15 @@ class Node(idioms.NodeIdioms):
             entry_cache_bytes: How many bytes of entries are kept in memory, for followers and for
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
-                the entry count never triggers one. By default 100,000.
+                the entry count never triggers one. At its default, this limit also waits until the
+                log is as large as the last snapshot, as long as the node has room for that log. By
+                default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
                 comes sooner if that is more than a quarter of the journal (`segment_bytes` times
                 `segments_max`), if the disk is small, or if the logs of all groups together grow
-                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
+                too large. 0 means that the size of the log never triggers one. At its default, this
+                limit also waits until the log is as large as the last snapshot, as long as the node
+                has room for that log. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Fewer stay if they exceed
                 `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
@@ -484,11 +493,15 @@ class Node(idioms.NodeIdioms):
             entry_cache_bytes: How many bytes of entries are kept in memory, for followers and for
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
-                the entry count never triggers one. By default 100,000.
+                the entry count never triggers one. At its default, this limit also waits until the
+                log is as large as the last snapshot, as long as the node has room for that log. By
+                default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
                 comes sooner if that is more than a quarter of the journal (`segment_bytes` times
                 `segments_max`), if the disk is small, or if the logs of all groups together grow
-                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
+                too large. 0 means that the size of the log never triggers one. At its default, this
+                limit also waits until the log is as large as the last snapshot, as long as the node
+                has room for that log. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Fewer stay if they exceed
                 `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
@@ -700,11 +713,15 @@ class Node(idioms.NodeIdioms):
             entry_cache_bytes: How many bytes of entries are kept in memory, for followers and for
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
-                the entry count never triggers one. By default 100,000.
+                the entry count never triggers one. At its default, this limit also waits until the
+                log is as large as the last snapshot, as long as the node has room for that log. By
+                default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
                 comes sooner if that is more than a quarter of the journal (`segment_bytes` times
                 `segments_max`), if the disk is small, or if the logs of all groups together grow
-                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
+                too large. 0 means that the size of the log never triggers one. At its default, this
+                limit also waits until the log is as large as the last snapshot, as long as the node
+                has room for that log. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Fewer stay if they exceed
                 `snapshot_log_bytes`, or if the logs of all groups together grow too large. By
@@ -919,11 +936,15 @@ class Node(idioms.NodeIdioms):
             entry_cache_bytes: How many bytes of entries are kept in memory, for followers and for
                 the state machine. By default 32 MiB.
             snapshot_entries: An automatic snapshot is taken after this many entries. 0 means that
-                the entry count never triggers one. By default 100,000.
+                the entry count never triggers one. At its default, this limit also waits until the
+                log is as large as the last snapshot, as long as the node has room for that log. By
+                default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. It
                 comes sooner if that is more than a quarter of the journal (`segment_bytes` times
                 `segments_max`), if the disk is small, or if the logs of all groups together grow
-                too large. 0 means that the size of the log never triggers one. By default 128 MiB.
+                too large. 0 means that the size of the log never triggers one. At its default, this
+                limit also waits until the log is as large as the last snapshot, as long as the node
+                has room for that log. By default 128 MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Fewer stay if they exceed
                 `snapshot_log_bytes`, or if the logs of all groups together grow too large. By

@@ -8,7 +8,7 @@ use libraft::{GroupId, GroupOptions, NodeOptions, Pending, Result};
 
 use super::{Client, Node, Store};
 use crate::open::{self, Open, Resource};
-use crate::thread::on_thread;
+use crate::thread::{on_thread, on_thread_of_node};
 use crate::{Argument, FromArgument, Options, Refusal};
 
 const RECOVERING: &str = "the node is still reading its log";
@@ -59,7 +59,8 @@ impl Runtime {
     /// [`Code::InsecureAddress`], or an error of the disk.
     #[doc(hidden)]
     pub fn open_node(self, options: NodeOptions) -> Pending<'static, Node> {
-        on_thread(RECOVERING, move || self.open_node_here(options))
+        let stack_bytes = options.callback_stack_bytes;
+        on_thread_of_node(stack_bytes, RECOVERING, move || self.open_node_here(options))
     }
 
     /// Opens a node that runs a store and nothing else. It does not wait for a leader. The node
@@ -70,7 +71,7 @@ impl Runtime {
     /// runs the node, and the others reach it through its socket. When it ends, another takes over.
     #[doc(hidden)]
     pub fn open_store(self, options: StoreOptions) -> Pending<'static, Store> {
-        on_thread(RECOVERING, move || {
+        on_thread_of_node(options.node.callback_stack_bytes, RECOVERING, move || {
             self.adopt(libraft::Store::open(options.node, options.group)?)
         })
     }

@@ -16,7 +16,7 @@ use socket2::{Domain, Socket, Type};
 
 use super::{Group, Node, Runtime};
 use crate::argument::invalid;
-use crate::thread::on_thread;
+use crate::thread::{on_thread, on_thread_of_node};
 use crate::{Argument, FromArgument, Options, Refusal};
 
 /// With the default of ten ticks, an election begins after 0.2 to 0.4 s.
@@ -79,7 +79,8 @@ impl Cluster {
     /// Opens a stopped node.
     #[doc(hidden)]
     pub fn open(self, node_id: NodeId) -> Pending<'static, Node> {
-        on_thread("the node is still opening", move || {
+        let stack_bytes = self.options.callback_stack_bytes;
+        on_thread_of_node(stack_bytes, "the node is still opening", move || {
             if self.node(node_id).is_ok() {
                 return Err(invalid(format!("node {node_id} is running already")));
             }

@@ -20,6 +20,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["backup_to", "backupTo", "backupTo"],
     ["before_seconds", "beforeSeconds", "beforeSeconds"],
     ["boot_counter", "bootCounter", "bootCounter"],
+    ["callback_stack_bytes", "callbackStackBytes", "callbackStackBytes"],
     ["can_stop", "canStop", "canStop"],
     ["certificate_expires_seconds", "certificateExpiresSeconds", "certificateExpiresSeconds"],
     ["certificate_name", "certificateName", "certificateName"],

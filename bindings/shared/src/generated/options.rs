@@ -34,6 +34,7 @@ impl Options for libraft::NodeOptions {
         "clients_max",
         "snapshot_compression",
         "zone",
+        "callback_stack_bytes",
     ];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
@@ -72,6 +73,7 @@ impl Options for libraft::NodeOptions {
             "clients_max" => self.clients_max = option.read()?,
             "snapshot_compression" => self.snapshot_compression = option.read()?,
             "zone" => self.zone = option.read()?,
+            "callback_stack_bytes" => self.callback_stack_bytes = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

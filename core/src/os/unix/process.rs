@@ -142,6 +142,12 @@ pub fn discard_pages(memory: &mut [MaybeUninit<u8>]) {
     unsafe { libc::madvise(pages.as_mut_ptr().cast(), bytes, libc::MADV_DONTNEED) };
 }
 
+/// The limit on the main thread's stack, which glibc gives to other threads too. `None` if there is
+/// none.
+pub fn stack_limit_bytes() -> Option<u64> {
+    rustix::process::getrlimit(rustix::process::Resource::Stack).current
+}
+
 pub fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }

@@ -30,6 +30,10 @@ pub fn uptime() -> Duration {
 /// The heap returns large allocations by itself.
 pub fn discard_pages(_memory: &mut [MaybeUninit<u8>]) {}
 
+pub fn stack_limit_bytes() -> Option<u64> {
+    None
+}
+
 pub fn is_root() -> bool {
     false
 }

@@ -253,6 +253,11 @@ impl<C> Replica<C> {
         self.cx.wake_at_ms = wake_at_ms.unwrap_or(NEVER);
     }
 
+    /// Gives the size of the snapshot from which the state machine was restored.
+    pub fn set_snapshot_bytes(&mut self, bytes: u64) {
+        self.snapshots.set_last_bytes(bytes);
+    }
+
     /// Gives the next drain the standing of one of the library's own state machines.
     pub(crate) fn set_standing(&mut self, standing: Standing) {
         let Standing { fit, timer_refusal, snapshot_index } = standing;

@@ -272,7 +272,7 @@ impl<C> SnapshotHandler<'_, C> {
         let snapshot_index = self.snapshots.last_index();
         let bytes = size.bytes_between(snapshot_index, self.machine.applying());
         let is_long = is_twice(group.snapshot_entries, entries)
-            || is_twice(self.cx.snapshot_log_bytes(), bytes)
+            || is_twice(self.snapshots.schedule.log_bytes_limit(self.cx), bytes)
             || self.snapshots.schedule.is_due_for_budget()
             || group.snapshot_entries == 0 && self.cx.snapshot_log_bytes() == 0;
         // Unless a majority has passed the entry, a skip is the only repair.

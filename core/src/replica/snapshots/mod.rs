@@ -98,6 +98,10 @@ impl<C> Snapshots<C> {
         self.schedule.last_index()
     }
 
+    pub fn set_last_bytes(&mut self, bytes: u64) {
+        self.schedule.set_last_bytes(bytes);
+    }
+
     pub fn held_back_since(&self) -> Option<Tick> {
         self.held_back_since
     }

@@ -1,6 +1,8 @@
 //! When a snapshot is taken, and the calls that wait for one.
 //!
-//! Every trigger is measured from the last snapshot that has succeeded, and survives a restart.
+//! Every trigger is measured from the last snapshot that has succeeded, and survives a restart. A
+//! limit that is at its default waits until the log is about as large as that snapshot, so that
+//! snapshots cost in proportion to the log.
 
 use std::ops::Range;
 
@@ -8,6 +10,7 @@ use super::log_size::LogSize;
 use super::retry::{RETRY_ELECTIONS, is_recent};
 use crate::log::LogAdmission;
 use crate::machine::MachineKind;
+use crate::options::{SNAPSHOT_ENTRIES_DEFAULT, SNAPSHOT_LOG_BYTES_DEFAULT};
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::effect::MachineWork;
@@ -33,6 +36,8 @@ pub struct SnapshotSchedule<C> {
     /// The index of the last snapshot, and when that is `snapshot_interval_ms` old.
     last_index: Index,
     expires_at: Tick,
+    /// The size of the last snapshot; 0 if there is none.
+    last_bytes: u64,
     /// A snapshot at this index or later is needed.
     wanted: Option<Index>,
     /// The node's budget needs the log that no snapshot covers.
@@ -100,6 +105,7 @@ impl<C> SnapshotSchedule<C> {
             waited_ticks: 0,
             last_index: 0,
             expires_at: 0,
+            last_bytes: 0,
             wanted: None,
             is_due_for_budget: false,
             has_redundant_state: false,
@@ -143,6 +149,27 @@ impl<C> SnapshotSchedule<C> {
 
     pub fn set_last_index(&mut self, index: Index) {
         self.last_index = index;
+    }
+
+    pub fn set_last_bytes(&mut self, bytes: u64) {
+        self.last_bytes = bytes;
+    }
+
+    /// The log that is worth another snapshot. It stays below the node's budget, which would make
+    /// all voters save at the same entry.
+    fn proportional_bytes(&self, cx: &Context<C>) -> u64 {
+        if cx.outbox.space().is_low {
+            return 0;
+        }
+        self.last_bytes.min(cx.options.log_bytes_max.saturating_add(self.last_bytes / 2))
+    }
+
+    /// The size of the log at which a snapshot is due; 0 if there is none.
+    pub fn log_bytes_limit(&self, cx: &Context<C>) -> u64 {
+        if cx.options.group.snapshot_log_bytes == SNAPSHOT_LOG_BYTES_DEFAULT {
+            return cx.snapshot_log_bytes().max(self.proportional_bytes(cx));
+        }
+        cx.snapshot_log_bytes()
     }
 
     pub fn next_sequence(&self) -> u64 {
@@ -310,13 +337,14 @@ impl<C> SnapshotSchedule<C> {
         let group = &cx.options.group;
         let bytes = size.bytes_between(self.last_index, index);
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
+        let bytes_limit = self.log_bytes_limit(cx);
         if self.is_due_for_budget && (space.is_low || space.is_full())
-            || reaches(cx.snapshot_log_bytes(), bytes / 2)
+            || reaches(bytes_limit, bytes / 2)
         {
             return Some(SnapshotNeed::Pressing);
         }
         let staggered = |value: u64| value + value * stagger_percent.unwrap_or(0) / 100;
-        let has_many_bytes = reaches(cx.snapshot_log_bytes(), staggered(bytes));
+        let has_many_bytes = reaches(bytes_limit, staggered(bytes));
         // Voters that rested until the need is pressing would all save at once.
         if has_many_bytes && stagger_percent.is_some() {
             self.cooldown.end = self.cooldown.end.min(cx.now());
@@ -325,12 +353,19 @@ impl<C> SnapshotSchedule<C> {
             self.cooldown_entries = entries;
             return None;
         }
-        if reaches(group.snapshot_entries, entries / 2) && entries / 2 >= self.cooldown_entries {
+        let has_many_entries = |entries: u64, bytes: u64| {
+            let waits = group.snapshot_entries == SNAPSHOT_ENTRIES_DEFAULT
+                && bytes < self.proportional_bytes(cx);
+            reaches(group.snapshot_entries, entries) && !waits
+        };
+        // A small snapshot may be less than the distance between two marks.
+        let estimate = size.estimate_between(self.last_index, index);
+        if has_many_entries(entries / 2, estimate / 2) && entries / 2 >= self.cooldown_entries {
             return Some(SnapshotNeed::Pressing);
         }
         let is_due = has_many_bytes
             || self.is_due_for_budget
-            || reaches(group.snapshot_entries, staggered(entries))
+            || has_many_entries(staggered(entries), staggered(estimate))
             || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
         is_due.then_some(SnapshotNeed::Routine).or(repeat)
     }
@@ -401,6 +436,7 @@ impl<C> SnapshotSchedule<C> {
         }
         let error = match result {
             Ok(taken) => {
+                self.last_bytes = taken.bytes;
                 if self.failure.take().is_some() {
                     tracing::info!(group, "snapshots succeed again");
                 }

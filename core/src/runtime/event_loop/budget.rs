@@ -118,7 +118,13 @@ impl LogBudget {
         let (mut saves, mut saves_bytes) =
             saving.fold((0, 0), |(count, sum), bytes| (count + 1, sum + bytes));
         let mut holders = Vec::from_iter(self.held.iter().map(|(key, held)| (*key, *held)));
-        holders.sort_by_key(|(_, held)| Reverse(held.bytes()));
+        // The budget has room for half of each snapshot, so a state that is large for its log is
+        // saved only if the disk is short.
+        holders.sort_by_cached_key(|(key, held)| {
+            let is_early =
+                held.first_to_free() == LogPart::Unsaved && held.bytes() < cost_bytes(*key, 0) / 2;
+            (is_early, Reverse(held.bytes()))
+        });
         let mut left_bytes = self.held_bytes;
         let mut chosen = Vec::new();
         for (key, held) in holders {
@@ -194,6 +200,16 @@ mod tests {
         assert_eq!(chosen(ROOMY, &groups), [(1, Unsaved), (3, Unsaved)]);
         let retaining = HeldLog { retained_bytes: 100, ..unsaved(200) };
         assert_eq!(chosen(ROOMY, &[unsaved(150), retaining]), [(1, Retained)]);
+    }
+
+    #[test]
+    fn a_large_state_is_not_saved_for_the_logs_of_other_groups() {
+        let mut budget = LogBudget::default();
+        for (key, bytes) in (0..).zip([150, 90, 91, 92]) {
+            budget.count(key, unsaved(bytes));
+        }
+        let snapshot_bytes = |key| Some(if key == 0 { 397 } else { 1 });
+        assert_eq!(budget.choose(ROOMY, snapshot_bytes), [(3, Unsaved)]);
     }
 
     #[test]

@@ -66,6 +66,7 @@ struct RunQueue {
     state: Mutex<PoolState>,
     arrived: Condvar,
     completions: Arc<Completions>,
+    stack_bytes: u64,
 }
 
 #[derive(Default)]
@@ -82,10 +83,17 @@ struct PoolState {
 }
 
 impl MachineThreads {
-    pub(in crate::runtime) fn new(completions: &Arc<Completions>) -> MachineThreads {
+    pub(in crate::runtime) fn new(
+        completions: &Arc<Completions>,
+        stack_bytes: u64,
+    ) -> MachineThreads {
         let pool = || {
-            let completions = completions.clone();
-            Arc::new(RunQueue { state: Mutex::default(), arrived: Condvar::default(), completions })
+            Arc::new(RunQueue {
+                state: Mutex::default(),
+                arrived: Condvar::default(),
+                completions: completions.clone(),
+                stack_bytes,
+            })
         };
         let has_misplaced = AtomicBool::new(false);
         MachineThreads { common: pool(), reserved: pool(), queries: pool(), has_misplaced }
@@ -206,7 +214,8 @@ impl RunQueue {
         let threads = self.clone();
         // The caller runs the event loop, so it has the node's mask.
         let mut state = self.state.lock();
-        state.threads.push(spawn(name, SignalMask::current(), move || threads.run())?);
+        let thread = spawn(name, self.stack_bytes, SignalMask::current(), move || threads.run())?;
+        state.threads.push(thread);
         state.idle += 1;
         Ok(())
     }

@@ -187,7 +187,7 @@ impl NodeHandle {
         let timers = Timers::of_node(system.clone(), completions.clone(), supervisor.clone());
         NodeHandle {
             threads: Threads {
-                machines: Arc::new(MachineThreads::new(&completions)),
+                machines: Arc::new(MachineThreads::new(&completions, options.callback_stack_bytes)),
                 completions,
                 supervisor,
                 timers: Arc::new(timers),

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use crate::os::lock::Mutex;
 pub use crate::os::lock::Signal;
 use crate::os::process::SignalMask;
+use crate::os::thread::STACK_BYTES_MIN;
 use crate::types::error::Result;
 
 /// Time and threads.
@@ -81,13 +82,21 @@ impl Wake for mio::Waker {
 pub(crate) struct OperatingSystem {
     /// Threads that are not joined yet.
     threads: Mutex<Vec<JoinHandle<()>>>,
+    stack_bytes: u64,
     signal_mask: SignalMask,
 }
 
-impl Default for OperatingSystem {
+impl OperatingSystem {
     /// Its threads take the signal mask of the calling thread, whichever thread starts them.
+    pub(crate) fn new(stack_bytes: u64) -> OperatingSystem {
+        let signal_mask = SignalMask::current();
+        OperatingSystem { threads: Mutex::default(), stack_bytes, signal_mask }
+    }
+}
+
+impl Default for OperatingSystem {
     fn default() -> OperatingSystem {
-        OperatingSystem { threads: Mutex::default(), signal_mask: SignalMask::current() }
+        OperatingSystem::new(STACK_BYTES_MIN)
     }
 }
 
@@ -110,7 +119,7 @@ impl System for OperatingSystem {
     }
 
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {
-        let thread = spawn::spawn(name, self.signal_mask, body)?;
+        let thread = spawn::spawn(name, self.stack_bytes, self.signal_mask, body)?;
         let mut threads = self.threads.lock();
         threads.retain(|thread| !thread.is_finished());
         threads.push(thread);

@@ -1,10 +1,12 @@
-//! How the library starts its threads: with a name and a signal mask, and marked as its own.
+//! How the library starts its threads: with a name, a stack and a signal mask, and marked as its
+//! own.
 
 use std::cell::Cell;
-use std::thread::{Builder, JoinHandle};
+use std::thread::JoinHandle;
 
 use crate::diagnostics::logging::{log_origin, with_log_origin};
 use crate::os::process::{SignalMask, keep_loaded, with_signals_blocked};
+use crate::os::thread::builder;
 use crate::types::error::{Error, Result};
 
 thread_local! {
@@ -20,6 +22,7 @@ pub fn is_library_thread() -> bool {
 /// need not be the caller.
 pub(in crate::runtime) fn spawn(
     name: &str,
+    stack_bytes: u64,
     mask: SignalMask,
     body: impl FnOnce() + Send + 'static,
 ) -> Result<JoinHandle<()>> {
@@ -31,6 +34,6 @@ pub(in crate::runtime) fn spawn(
         with_log_origin(origin, body);
     };
     // The thread must receive no signal before it has its mask.
-    let spawned = with_signals_blocked(|| Builder::new().name(name.to_string()).spawn(with_mark));
+    let spawned = with_signals_blocked(|| builder(name, stack_bytes).spawn(with_mark));
     spawned.map_err(|error| Error::of_system(format!("cannot start the thread {name}"), &error))
 }

@@ -290,6 +290,12 @@ impl HostedGroup {
         node: &NodeHandle,
         answer: MachineAnswer,
     ) -> Option<ReplicaEvent<Call>> {
+        if matches!(answer, MachineAnswer::RestoredNewest(_) | MachineAnswer::Restored { .. })
+            && let Ok(Some(newest)) = node.snapshots().newest(self.id())
+            && let GroupStage::Running(replica) = &mut self.stage
+        {
+            replica.set_snapshot_bytes(newest.stream_bytes);
+        }
         let mut restored = |event: Result<ReplicaEvent<Call>>| {
             self.is_restoring = false;
             event.unwrap_or_else(|error| ReplicaEvent::MachineFailed { error })

@@ -113,7 +113,8 @@ public final class GroupOptions extends Options {
 
     /**
      * An automatic snapshot is taken after this many entries. 0 means that the entry count
-     * never triggers one.
+     * never triggers one. At its default, this limit also waits until the log is as large as
+     * the last snapshot, as long as the node has room for that log.
      *
      * @param snapshotEntries By default 100,000.
      * @return this
@@ -127,7 +128,8 @@ public final class GroupOptions extends Options {
      * An automatic snapshot is taken after this many bytes of log. It comes sooner if that is
      * more than a quarter of the journal ({@code segmentBytes} times {@code segmentsMax}), if
      * the disk is small, or if the logs of all groups together grow too large. 0 means that the
-     * size of the log never triggers one.
+     * size of the log never triggers one. At its default, this limit also waits until the log
+     * is as large as the last snapshot, as long as the node has room for that log.
      *
      * @param snapshotLogBytes By default 128 MiB.
      * @return this

@@ -366,4 +366,16 @@ public final class NodeOptions extends Options {
         set("zone", zone);
         return this;
     }
+
+    /**
+     * How much stack a callback has on the threads of this node. It has more if the limit of
+     * the process ({@code ulimit -s}) is higher. Only the part that is used takes memory.
+     *
+     * @param callbackStackBytes By default 8 MiB; from 8 MiB to 1 GiB.
+     * @return this
+     */
+    public NodeOptions callbackStackBytes(long callbackStackBytes) {
+        set("callbackStackBytes", callbackStackBytes);
+        return this;
+    }
 }
