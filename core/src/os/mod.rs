@@ -5,6 +5,7 @@
 //! its like in the rest of the core.
 
 pub mod lock;
+pub mod peer_user;
 pub mod process_local;
 pub(crate) mod roots;
 pub(crate) mod slabs;

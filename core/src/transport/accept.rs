@@ -6,7 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::connection::{Connection, ConnectionPhase};
 use super::{Inbound, Socket, SuppliedSocket, Transport};
-use crate::types::error::Error;
+use crate::os::peer_user::PeerUser;
+use crate::types::error::{Code, Error};
+use crate::wire::Refuse;
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
 /// Limit on accepted connections that await the peer's hello. Beyond it, one is evicted: see
@@ -132,6 +134,39 @@ impl Transport {
         // Data may have arrived without having been read yet.
         let silent = unheard().take(older).find(|(_, connection)| !connection.socket.has_input());
         silent.or(candidates.first()).map(|(slot, _)| *slot)
+    }
+
+    /// Without credentials, only the node's own user and root get in.
+    pub(super) fn check_user(&mut self, remote: SocketAddr) -> Result<(), Refuse> {
+        if !self.options.is_for_own_user() {
+            return Ok(());
+        }
+        let node = self.options.identity.node_id;
+        let user = self.sockets.peer_user(remote);
+        let who = match user {
+            PeerUser::Trusted => return Ok(()),
+            PeerUser::Unknown => {
+                if !std::mem::replace(&mut self.has_warned_of_users, true) {
+                    tracing::warn!(
+                        node,
+                        "this system cannot tell which user connects, so every user of the host can read and change the data: set `cluster_key`"
+                    );
+                }
+                return Ok(());
+            }
+            PeerUser::Other(user_id) => format!("user {user_id}"),
+            PeerUser::Absent => "no process that the node can find".to_string(),
+        };
+        let why = format!(
+            "node {node} has no key, so it admits only its own user and root, and this connection \
+             belongs to {who}: connect as the node's user, or give the nodes a `cluster_key` and \
+             each client a client key. `insecure_transport` on the node admits everybody"
+        );
+        // A client that has given up is no news.
+        if user != PeerUser::Absent {
+            self.refused(remote, &why);
+        }
+        Err(Refuse::new(Code::PermissionDenied, why))
     }
 
     /// Counts a refused connection and logs the reason.

@@ -220,6 +220,8 @@ pub struct Transport {
     /// A separate limit for lines that unknown hosts can trigger, so that they cannot suppress
     /// lines about members.
     refusal_log_limit: LogLimit,
+    /// Whether the log has said that the system cannot tell which user connects.
+    has_warned_of_users: bool,
     /// Each connected client holds a clone.
     clients: std::sync::Arc<()>,
     status: TransportStatus,
@@ -265,6 +267,7 @@ impl Transport {
             next_timers_ms: 0,
             log_limit: LogLimit::default(),
             refusal_log_limit: LogLimit::default(),
+            has_warned_of_users: false,
             clients: Default::default(),
             status: TransportStatus::default(),
             #[cfg(test)]

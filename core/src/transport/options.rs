@@ -29,7 +29,7 @@ pub struct TransportOptions {
     pub advertised_address: String,
     /// If set, all connections use TLS; otherwise none does.
     pub security: Option<Arc<Security>>,
-    /// Allows listening on a non-loopback address without `security`.
+    /// Without `security`, allows listening beyond loopback, and admits every user.
     pub insecure_transport: bool,
     /// How many clients may be connected.
     pub clients_max: usize,
@@ -74,5 +74,10 @@ impl TransportOptions {
             backoff_max_ms: BACKOFF_MAX_MS,
             seed: identity.node_id,
         }
+    }
+
+    /// Whether the node listens only on loopback, and admits only its own user and root.
+    pub(super) fn is_for_own_user(&self) -> bool {
+        self.security.is_none() && !self.insecure_transport
     }
 }

@@ -205,6 +205,13 @@ impl Transport {
         frame: &WireFrame,
         inbound: &mut Vec<Inbound>,
     ) -> Result<AfterFrame, WireError> {
+        // A refusal before the hello is read could be lost in a reset.
+        if connection.phase == ConnectionPhase::AwaitingHello
+            && let Err(refuse) = self.check_user(connection.remote)
+        {
+            self.send_frame(connection, refuse.encode());
+            return Ok(AfterFrame::Close(ConnectionFailure::refusal(refuse.sentence)));
+        }
         match connection.phase {
             ConnectionPhase::Receiving { peer } => match frame.kind {
                 FrameKind::Messages => {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 
 use super::supplied::SuppliedSocket;
+use crate::os::peer_user::PeerUser;
 use crate::os::stream::Stream;
 use crate::types::error::{Error, Result};
 use crate::types::ids::NodeId;
@@ -50,6 +51,10 @@ pub trait Sockets: Send {
     /// Whether the network itself proves who is at the other end of a socket, in place of TLS.
     fn authenticates(&self) -> bool {
         false
+    }
+    /// Who owns the other end of the connection that was accepted from `remote`.
+    fn peer_user(&mut self, _remote: SocketAddr) -> PeerUser {
+        PeerUser::Trusted
     }
 }
 

@@ -16,6 +16,7 @@ use super::sockets::{Resolved, Socket, SocketEvent, Sockets};
 use super::supplied::SuppliedSocket;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::Mutex;
+use crate::os::peer_user::{PeerUser, PeerUsers};
 use crate::os::socket::{self, OwnedSocket, SEND_FLAGS};
 use crate::os::spin::AdaptiveSpin;
 use crate::os::stream::{self, Stream};
@@ -43,6 +44,8 @@ pub struct TcpSockets {
     registry: Arc<Registry>,
     listener: CloseOnFork<TcpListener>,
     local_address: SocketAddr,
+    /// `None` if the system cannot tell them, or the node does not ask.
+    users: Option<PeerUsers>,
     resolver: Resolver,
     /// Why the poll whose events were last taken has failed, if it has.
     poll_failure: Option<Error>,
@@ -81,6 +84,7 @@ impl TcpSockets {
         registry
             .register(&mut *listener, LISTENER, Interest::READABLE)
             .map_err(|error| listen_error(&options.listen_address, &error))?;
+        let users = if options.is_for_own_user() { peer_users(local_address)? } else { None };
         let poll = PollState {
             poll,
             events: mio::Events::with_capacity(EVENTS_PER_POLL),
@@ -93,6 +97,7 @@ impl TcpSockets {
             registry,
             listener,
             local_address,
+            users,
             resolver: Resolver::new(),
             poll_failure: None,
         };
@@ -224,6 +229,10 @@ impl Sockets for TcpSockets {
     fn next_resolved(&mut self) -> Option<Resolved> {
         self.resolver.next()
     }
+
+    fn peer_user(&mut self, remote: SocketAddr) -> PeerUser {
+        self.users.as_mut().map_or(PeerUser::Unknown, |users| users.of(remote))
+    }
 }
 
 impl Drop for TcpSockets {
@@ -238,8 +247,7 @@ fn listen(options: &TransportOptions) -> Result<(CloseOnFork<TcpListener>, Socke
     let given = &options.listen_address;
     let mut failure = None;
     for candidate in resolver::resolve(given)? {
-        let is_protected = options.security.is_some() || options.insecure_transport;
-        if !candidate.ip().is_loopback() && !is_protected {
+        if !candidate.ip().is_loopback() && options.is_for_own_user() {
             let message = format!(
                 "listening on {given} without protection lets anyone who can reach it read and \
                  change the data: set `cluster_key` to the same key on all nodes (`raftctl \
@@ -256,6 +264,13 @@ fn listen(options: &TransportOptions) -> Result<(CloseOnFork<TcpListener>, Socke
         }
     }
     Err(failure.unwrap_or_else(|| listen_error(given, &io::ErrorKind::NotFound.into())))
+}
+
+/// A shortage is an error, because it must not open the node to every user.
+fn peer_users(listener: SocketAddr) -> Result<Option<PeerUsers>> {
+    PeerUsers::open(listener).map(Some).or_else(|error| {
+        Error::of_shortage("cannot ask the kernel who connects", &error).map_or(Ok(None), Err)
+    })
 }
 
 fn listen_error(given: &str, error: &io::Error) -> Error {

@@ -8,6 +8,7 @@ mod refusals;
 mod reverted;
 mod secure;
 mod strangers;
+mod users;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
