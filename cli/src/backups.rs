@@ -217,7 +217,7 @@ fn list(target: &ArchiveTarget, all: bool) -> CliResult<()> {
     }));
     print_table(&rows);
     for error in backups.iter().filter_map(|it| it.as_ref().err()) {
-        println!("* {error}");
+        println!("* {}", shown(&error.message));
     }
     Ok(())
 }
@@ -233,7 +233,7 @@ fn print_spans(spans: &[libraft::Result<BackupSpan>]) {
     }));
     print_table(&rows);
     for error in spans.iter().filter_map(|it| it.as_ref().err()) {
-        println!("* {error}");
+        println!("* {}", shown(&error.message));
     }
 }
 
@@ -347,7 +347,7 @@ fn verify(target: &ArchiveTarget) -> CliResult<()> {
         println!("{} were read: every backup can be restored", size(bytes));
     } else {
         for error in damage.iter() {
-            println!("{error}");
+            println!("{}", shown(&error.to_string()));
         }
     }
     if !target.json && damage.iter().any(|error| error.code == Code::Corrupted) {

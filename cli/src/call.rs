@@ -6,6 +6,7 @@ use std::io::IsTerminal;
 use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
+use libraft::internals::printable::is_unprintable;
 use libraft::{Code, Error, ProposeOptions};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -70,7 +71,7 @@ pub fn run(call: &CallArguments, timeout: Option<Duration>) -> CliResult<()> {
     }
     let value = fields.get("value").map_or("null", |value| value.get());
     if std::io::stdout().is_terminal() {
-        println!("{}", value.replace(char::is_control, "\u{fffd}"));
+        println!("{}", value.replace(is_unprintable, "\u{fffd}"));
     } else {
         println!("{value}");
     }

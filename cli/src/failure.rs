@@ -55,7 +55,7 @@ pub fn report(error: &(dyn Error + 'static)) {
         let of_node = error.downcast_ref().map(|NodeError(cause)| cause);
         print_json(&error.to_string(), of_node.or(error.downcast_ref()));
     }
-    eprintln!("raftctl: {}", redacted(error.to_string()));
+    eprintln!("raftctl: {}", shown(&error.to_string()));
 }
 
 /// Reports a wrong command line, or prints the help that was asked for, and exits.

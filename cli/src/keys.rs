@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use libraft::internals::security::saved_text;
 use libraft::{BackupKey, ClientRole};
 
 use crate::result::CliResult;
@@ -66,7 +67,7 @@ fn read_keys(file: Option<&Path>, variable: &str) -> CliResult<Option<String>> {
         return Ok(std::env::var(variable).ok().filter(|keys| !keys.is_empty()));
     };
     let failed = |error| format!("cannot read {}: {error}", path.display());
-    Ok(Some(std::fs::read_to_string(path).map_err(failed)?))
+    Ok(Some(saved_text(std::fs::read(path).map_err(failed)?)))
 }
 
 /// Derive the key of a client from the cluster key

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use libraft::backup::Archive;
+use libraft::internals::security::saved_text;
 use libraft::stopped::{self, Inventory, Plan, RecoveryAction, StoppedNode};
 use serde_json::json;
 
@@ -211,7 +212,7 @@ fn described(plan: &Plan, all: bool) -> String {
 fn read<T>(path: &Path, decode: fn(&str) -> libraft::Result<T>) -> CliResult<T> {
     let bytes = std::fs::read(path)
         .map_err(|error| libraft::Error::from_io("read", path.display(), &error))?;
-    decode(&String::from_utf8_lossy(&bytes)).map_err(|mut error| {
+    decode(&saved_text(bytes)).map_err(|mut error| {
         error.message = format!("{}: {}", path.display(), error.message);
         error.into()
     })

@@ -17,7 +17,7 @@ use crate::http::{HttpServer, Response};
 use crate::keys::{BackupKeyArguments, ClusterKeyArguments, KEY_VARIABLE};
 use crate::os::Signals;
 use crate::result::CliResult;
-use crate::text::utc;
+use crate::text::{shown, utc};
 
 /// How often it looks for a signal, and at the health of the node.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -278,7 +278,7 @@ fn page(server: &Server, path: &str) -> Response {
     const UNAVAILABLE: &str = "503 Service Unavailable";
     let probe = |passes: fn(&Health) -> bool| {
         let health = server.health(PAGE_TIMEOUT)?;
-        let problems = health.problems.iter().map(|it| format!("{}\n", it.message)).collect();
+        let problems = health.problems.iter().map(|it| shown(&it.message) + "\n").collect();
         Ok((if passes(&health) { OK } else { UNAVAILABLE }, problems))
     };
     let response = match path {
@@ -287,13 +287,13 @@ fn page(server: &Server, path: &str) -> Response {
         "/ready" => probe(|health| health.ready),
         _ => Ok(("404 Not Found", "try /metrics, /health or /ready\n".to_string())),
     };
-    response.unwrap_or_else(|error| (UNAVAILABLE, format!("{error}\n")))
+    response.unwrap_or_else(|error| (UNAVAILABLE, shown(&error.message) + "\n"))
 }
 
 fn log(level: LogLevel, message: &str) {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let level = format!("{level:?}").to_uppercase();
-    let line = format!("{} {level} {message}\n", utc(now.as_secs()));
+    let line = format!("{} {level} {}\n", utc(now.as_secs()), shown(message));
     // The member serves on without its log.
     let _ = std::io::stderr().write_all(line.as_bytes());
 }

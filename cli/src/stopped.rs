@@ -180,7 +180,7 @@ pub fn verify(target: &StoppedTarget) -> CliResult<()> {
         println!("{}", json!({ "verified_bytes": bytes, "damage": damage, "warnings": warnings }));
     } else {
         for error in damage.iter() {
-            println!("{error}");
+            println!("{}", shown(&error.message));
         }
         for warning in &warnings {
             println!("{warning}");

@@ -16,6 +16,9 @@ pub fn print_table(rows: &[Vec<String>]) {
 }
 
 pub fn table(rows: &[Vec<String>]) -> String {
+    let rows =
+        Vec::from_iter(rows.iter().map(|row| Vec::from_iter(row.iter().map(|it| shown(it)))));
+    let rows = &rows;
     let columns = rows.first().map_or(0, Vec::len);
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
     let width = |column| cells(column).map(|cell| cell.chars().count()).max().unwrap_or(0);
@@ -59,7 +62,7 @@ pub fn confirm(word: &str) -> CliResult<bool> {
     Ok(answer.trim() == word)
 }
 
-/// Escapes a string from a peer or an archive for printing.
+/// Escapes a string that may have a name in it for printing.
 pub fn shown(text: &str) -> String {
     printable::printable(text, 8 << 10)
 }

@@ -35,6 +35,73 @@ fn no_command_repeats_a_key_that_is_in_the_wrong_place() {
     }
 }
 
+/// A text as editors and shells save it.
+fn saved_forms(text: &str) -> [Vec<u8>; 4] {
+    let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let little = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let big = windows.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let indented = format!("# Of the shop.\n\n  {}", text.replace('\n', " \n  "));
+    [windows.into_bytes(), little, big, indented.into_bytes()]
+}
+
+#[test]
+fn keys_and_recovery_files_are_read_as_windows_and_editors_save_them() {
+    let folder = Folder::new("saved");
+    let key = libraft::generate_cluster_key().unwrap();
+    let port = Port::reserve().unwrap();
+    let address = port.address;
+    let mut served = folder.serve(&format!("--members 3={address} -o clients_max=9"), &key);
+    eventually(|| folder.attach().put("a", "b").wait());
+    folder.run("mkdir archive; raftctl backup -d 3 $PWD/archive");
+    let check = |text: &str, line: &str| {
+        for form in saved_forms(text) {
+            fs::write(folder.0.join("saved"), form).unwrap();
+            folder.run(line);
+        }
+    };
+    let derive =
+        "raftctl client-key --cluster shop --name web --role read --cluster-key-file saved";
+    check(&key, derive);
+    check(
+        &folder.run(derive),
+        &format!("LIBRAFT_CLIENT_KEY=saved raftctl get a --endpoints {address}"),
+    );
+    check(
+        &folder.run("raftctl backup-key"),
+        "raftctl backups list archive --backup-key-file saved",
+    );
+    // A program that reads the file as UTF-8 passes the byte order mark on.
+    folder.run(&format!(
+        "LIBRAFT_CLUSTER_KEY=\u{feff}{key} raftctl client-key --cluster c --name n --role read"
+    ));
+    served.kill(libc::SIGTERM);
+    assert_eq!(served.code(), Some(0));
+    let inventory = folder.run("raftctl recover inventory -d 3 2>/dev/null | tee saved");
+    let plan = || folder.shell("raftctl recover plan --lost 9 saved");
+    let of_plain_file = plan();
+    for form in saved_forms(&inventory) {
+        fs::write(folder.0.join("saved"), form).unwrap();
+        assert_eq!(plan(), of_plain_file);
+    }
+}
+
+#[test]
+fn control_characters_in_a_name_reach_no_terminal() {
+    let folder = Folder::new("names");
+    let arguments = "--members 3=127.0.0.1:0";
+    let mut served = folder.serve_as("a\u{1b}[2J\nb\u{202e}", "3", arguments, "");
+    folder.attach();
+    let metrics = folder.run("raftctl metrics -d 3");
+    served.kill(libc::SIGTERM);
+    assert_eq!(served.code(), Some(0));
+    let mut refused = folder.serve_as("shop", "3", arguments, "");
+    assert_eq!(refused.code(), Some(1));
+    let (_, of_path) = folder.shell("raftctl recover plan --lost 2 'a\u{1b}[2J\nb\u{202e}'");
+    for text in [metrics, fs::read_to_string(&refused.log).unwrap(), of_path] {
+        assert!(text.contains("u{1b}[2J") && !text.contains(['\u{1b}', '\u{202e}']), "{text}");
+    }
+}
+
 /// Not an IP address to libraft, so it asks the resolver, which reads it as 127.0.1.1.
 const OWN_NAME: &str = "127.0.257";
 /// Reserved for documentation, so nothing answers.

@@ -11,7 +11,7 @@ use crate::ask::attach;
 use crate::failure;
 use crate::os::{ChildJob, Signals, code_of_signal};
 use crate::result::CliResult;
-use crate::text::escaped;
+use crate::text::{escaped, shown};
 
 /// `EX_TEMPFAIL` of sysexits.h.
 const TRY_AGAIN: u8 = 75;
@@ -26,6 +26,7 @@ pub fn run(arguments: &LockArguments, timeout: Option<Duration>) -> CliResult<Ex
         Ok(lock) => {
             let code = hold(&lock, arguments, &signals);
             if let Err(error) = lock.unlock().wait() {
+                let error = shown(&error.to_string());
                 eprintln!("raftctl: the lock was not released, and expires instead: {error}");
             }
             code

@@ -20,7 +20,7 @@ use self::arguments::{Keys, NewLimits};
 use crate::ask::attach;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
-use crate::text::{bytes_json, confirm, escaped, size};
+use crate::text::{bytes_json, confirm, escaped, shown, size};
 
 /// The exit code of `get` for a missing key. A failure has 1, and a wrong command line 2.
 const NO_SUCH_KEY: u8 = 3;
@@ -185,7 +185,10 @@ fn watch(group: &GroupTarget, keys: &Keys, after: Option<u64>) -> CliResult<()> 
             }
             Err(error) if error.retriable() => {
                 if reported.replace(error.code) != Some(error.code) {
-                    eprintln!("raftctl: {error}. The watch continues without a gap");
+                    eprintln!(
+                        "raftctl: {}. The watch continues without a gap",
+                        shown(&error.message)
+                    );
                 }
                 std::thread::sleep(OUTAGE_PAUSE);
             }

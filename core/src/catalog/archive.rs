@@ -138,8 +138,10 @@ pub fn of_cluster(backup: Backup, cluster: &str) -> Result<Backup> {
         return Ok(backup);
     }
     let message = format!(
-        "the backup {} belongs to the cluster '{}', and this is '{cluster}'",
-        backup.name, backup.cluster
+        "the backup {} belongs to the cluster '{}', and this is '{}'",
+        backup.name,
+        backup.cluster.escape_debug(),
+        cluster.escape_debug()
     );
     Err(Error::rejected(Code::WrongIdentity, message))
 }

@@ -37,7 +37,7 @@ pub fn printable(text: &str, bytes_max: usize) -> String {
 }
 
 /// Control characters, line and paragraph separators, and bidirectional formatting marks.
-pub(crate) fn is_unprintable(character: char) -> bool {
+pub fn is_unprintable(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

@@ -77,8 +77,9 @@ pub fn check_snapshot_owner(snapshots: &dyn Disk, identity: &DirectoryIdentity) 
     let what = match DirectoryIdentity::load(snapshots, Path::new("")) {
         Ok(Some(owner)) if is_same(&owner, identity) => return Ok(()),
         Ok(Some(DirectoryIdentity { node_id, cluster, incarnation, .. })) => format!(
-            "belongs to node {node_id} of cluster '{cluster}' (incarnation {incarnation}): mount \
-             the right disk. If the directory is the right one, {COPY}"
+            "belongs to node {node_id} of cluster '{}' (incarnation {incarnation}): mount the \
+             right disk. If the directory is the right one, {COPY}",
+            cluster.escape_debug()
         ),
         Ok(None) => format!(
             "has vanished from its directory: check that its disk is mounted. If the content of \
@@ -149,11 +150,11 @@ impl SeparateFolder<'_> {
                 self.name,
                 self.disk.display(self.folder),
                 owner.node_id,
-                owner.cluster,
+                owner.cluster.escape_debug(),
                 owner.incarnation,
                 data.display(Path::new("")),
                 identity.node_id,
-                identity.cluster,
+                identity.cluster.escape_debug(),
                 identity.incarnation,
                 self.name
             ),
@@ -217,9 +218,9 @@ impl DirectoryClaim<'_> {
                  node {} of cluster '{}': open it as what it is, or choose another directory",
                 data.display(Path::new("")),
                 identity.node_id,
-                identity.cluster,
+                identity.cluster.escape_debug(),
                 self.node_id,
-                self.cluster
+                self.cluster.escape_debug()
             ),
         ))
     }

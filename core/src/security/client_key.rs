@@ -17,7 +17,9 @@ use super::key_format::{from_hex, to_hex};
 use super::names::{NamePattern, is_client_name};
 use super::verifier::Verifier;
 use super::{Authorities, FOREVER_SECONDS, Security};
-use super::{certificate, certificates, certified, crypto, invalid, pem, trust_anchors};
+use super::{
+    certificate, certificates, certified, crypto, invalid, pem, saved_text, trust_anchors,
+};
 use crate::types::client::{ClientIdentity, ClientRole};
 use crate::types::error::{Code, Error, Result};
 use crate::types::secret::{CLIENT_KEY_PREFIX as PREFIX, contains_key};
@@ -139,7 +141,7 @@ impl PartialEq for ClientKey {
 }
 
 fn is_key(text: &str) -> bool {
-    text.trim().starts_with(PREFIX)
+    saved_text(text).trim().starts_with(PREFIX)
 }
 
 fn read_file(path: &str) -> Result<String> {
@@ -150,6 +152,7 @@ fn read_file(path: &str) -> Result<String> {
 /// not tell a client why they refuse it.
 pub(super) fn parse(text: &str) -> Result<(Verifier, CertifiedKey)> {
     let provider = crypto();
+    let text = &saved_text(text);
     let (authorities, own) = match text.trim().strip_prefix(PREFIX) {
         Some(digits) => from_hex(digits)
             .and_then(|bytes| postcard::from_bytes::<IssuedKey>(&bytes).ok()?.load(&provider).ok())
@@ -170,8 +173,8 @@ pub(super) fn parse(text: &str) -> Result<(Verifier, CertifiedKey)> {
 /// The first certificate is the client's. The others are trusted, and sent as its chain.
 fn from_bundle(text: &str, provider: &CryptoProvider) -> Result<(Authorities, CertifiedKey)> {
     let Ok(private_key) = PrivateKeyDer::from_pem_slice(text.as_bytes()) else {
-        let why =
-            "it is neither from `raftctl client-key`, nor PEM with an unencrypted private key";
+        let why = "it is neither a key from `raftctl client-key`, in lower case and without quotes, nor \
+             PEM with an unencrypted private key";
         return Err(invalid(OPTION, why));
     };
     let chain = certificates(OPTION, text)?;

@@ -26,7 +26,8 @@ pub fn generate_cluster_key() -> Result<String> {
 /// Validates the `cluster_keys` option and joins its keys into one string for
 /// [`ClusterKey::parse_list`].
 pub fn join_cluster_keys(keys: &[String]) -> Result<String> {
-    // A key that was read from a file ends with a newline.
+    // Each key may have been read from a file.
+    let keys: Vec<String> = keys.iter().map(super::saved_text).collect();
     let keys: Vec<&str> = keys.iter().map(|key| key.trim()).collect();
     FORMAT.parse_all("cluster_keys", &keys)?;
     Ok(keys.join(" "))

@@ -2,6 +2,7 @@
 
 use ring::{digest, rand};
 
+use super::saved_text;
 use crate::types::error::{Code, Error, Result};
 
 const SECRET_BYTES: usize = 32;
@@ -31,6 +32,7 @@ impl KeyFormat {
 
     /// Reads one or more keys, separated by spaces, commas or newlines.
     pub(super) fn parse_list(&self, option: &str, text: &str) -> Result<Vec<Secret>> {
+        let text = saved_text(text);
         let words: Vec<&str> = text.split(is_separator).filter(|word| !word.is_empty()).collect();
         self.parse_all(option, &words)
     }
@@ -60,7 +62,7 @@ impl KeyFormat {
             return Err("the key is empty".into());
         }
         let digits = text.strip_prefix(self.prefix).ok_or_else(|| {
-            format!("a key begins with `{}`: chosen passwords could be guessed", self.prefix)
+            format!("a key begins with `{}`, in lower case and without quotes", self.prefix)
         })?;
         if digits.contains(is_separator) {
             return Err("each item of the list must be one key, without spaces or commas".into());
@@ -89,7 +91,8 @@ impl KeyFormat {
 
     fn invalid(&self, what: &str, why: &str) -> Error {
         let command = self.command;
-        let message = format!("{what} cannot be used: {why}. `raftctl {command}` makes a new key");
+        let message =
+            format!("{what} cannot be used: {why}. Give a key as `raftctl {command}` prints it");
         Error::rejected(Code::InvalidArgument, message)
     }
 }

@@ -29,6 +29,7 @@ mod key_format;
 mod names;
 mod session;
 mod stream;
+mod text;
 mod verifier;
 
 #[cfg(test)]
@@ -40,6 +41,7 @@ pub use cluster_key::generate_cluster_key;
 pub(crate) use cluster_key::join_cluster_keys;
 pub use session::{SessionError, TlsSession};
 pub use stream::TlsStream;
+pub use text::saved_text;
 
 use crate::os::lock::Mutex;
 use crate::types::client::ClientIdentity;
@@ -472,13 +474,13 @@ fn pem(option: &str, given: &str) -> Result<Vec<u8>> {
         ));
     }
     if given.contains("-----BEGIN") {
-        return Ok(given.as_bytes().to_vec());
+        return Ok(saved_text(given).into_bytes());
     }
     let read = || {
         let file = std::fs::File::open(Path::new(given))?;
         let mut content = Vec::new();
         std::io::Read::read_to_end(&mut std::io::Read::take(file, PEM_BYTES_MAX), &mut content)?;
-        Ok(content)
+        Ok(saved_text(content).into_bytes())
     };
     // A Base64 key must not appear in the message. Unlike most paths, it contains no dot.
     let shown = if given.len() < KEY_CHARACTERS_MIN || given.contains('.') {

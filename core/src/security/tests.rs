@@ -114,6 +114,13 @@ fn nodes_with_the_same_key_know_each_other_by_their_numbers() {
 }
 
 #[test]
+fn a_certificate_may_have_a_byte_order_mark_and_be_indented() {
+    let issued = rcgen::generate_simple_self_signed(["node".to_string()]).unwrap().cert;
+    let saved = format!("\u{feff}{}", issued.pem().replace('\n', "\r\n  "));
+    assert_eq!(certificates("certificate", &saved).unwrap(), [issued.der().clone()]);
+}
+
+#[test]
 fn another_key_or_another_cluster_is_refused_with_the_reason() {
     let key = generate_cluster_key().unwrap();
     let other = generate_cluster_key().unwrap();

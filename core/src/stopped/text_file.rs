@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::security::saved_text;
 use crate::store::command;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
@@ -35,6 +36,7 @@ pub fn encode(kind: &str, value: &impl Serialize) -> String {
 
 /// **Errors**: `InvalidArgument` if it is no file of this kind; `NewerFormat`; `Corrupted`.
 pub fn decode<T: DeserializeOwned>(kind: &str, text: &str) -> Result<T> {
+    let text = saved_text(text);
     let mut words = text.split_whitespace();
     if words.next() != Some("libraft") || words.next() != Some(kind) {
         let message = format!("this is no {kind} of a recovery: those begin with `libraft {kind}`");
