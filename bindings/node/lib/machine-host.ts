@@ -64,6 +64,8 @@ class MachineHost implements Host {
   /** The prepared snapshots, by the requests that made them. */
   readonly #views = new Map<number, unknown>();
   readonly #streams = new Set<Reader | Writer>();
+  /** The calls of `releaseSnapshot` that have not settled. */
+  readonly #releases = new Set<Promise<void>>();
   #isStopped = false;
 
   constructor(machine: AnyMachine) {
@@ -106,7 +108,9 @@ class MachineHost implements Host {
       }
       case 'restoreSnapshot': {
         const reader = new Reader(request, args[0]);
-        return this.#transfer(request, reader, () => machine.restoreSnapshot(reader));
+        const restore = () => machine.restoreSnapshot(reader);
+        const afterReleases = () => Promise.all(this.#releases).then(restore);
+        return this.#transfer(request, reader, this.#releases.size > 0 ? afterReleases : restore);
       }
       case 'releaseSnapshot':
         return this.#release(request, args[0]);
@@ -149,18 +153,20 @@ class MachineHost implements Host {
     return respond(request, () => this.#machine.prepareSnapshot(), answer);
   }
 
-  #release(request: number, key: number): Promise<void> {
+  async #release(request: number, key: number): Promise<void> {
     const view = this.#views.get(key);
     this.#views.delete(key);
     const release = () => this.#machine.releaseSnapshot?.(view);
-    return notify('releaseSnapshot', release, () => bridge.answer(request));
+    const released = notify('releaseSnapshot', release, () => bridge.answer(request));
+    this.#releases.add(released);
+    await released;
+    this.#releases.delete(released);
   }
 
   async #transfer(request: number, stream: Reader | Writer, callback: () => unknown) {
     this.#streams.add(stream);
     await respond(request, () => Promise.resolve(callback()).then(() => stream.complete()));
     this.#streams.delete(stream);
-    stream.cancelled = true;
     stream.destroy();
   }
 }

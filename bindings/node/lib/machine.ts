@@ -18,7 +18,7 @@ export interface SnapshotWriter extends Writable {
   readonly isComparison: boolean;
 
   /**
-   * Whether the snapshot was cancelled, because the group has stopped or the node is closing. A
+   * Whether the snapshot was cancelled: by a restore, or because the group or the node stops. A
    * long-running callback should check this after each `await` and return early. The stream also
    * fails once it is cancelled.
    */
@@ -157,7 +157,7 @@ export interface ConcurrentStateMachine<Prepared = unknown> extends Base {
 
   /**
    * Called once for each view when it is no longer needed, whether it was saved or not. If it
-   * returns a promise, only `destroy` waits for that.
+   * returns a promise, only `restoreSnapshot` and `destroy` wait for that.
    */
   releaseSnapshot?(prepared: Prepared): void;
 }

@@ -76,6 +76,7 @@ export interface Bridge {
   started(request: number, options: Argument, machine: HostedMachine): void;
   fail(request: number, message: string, isSynchronous: boolean, isFull: boolean): void;
   failHost(request: number, message: string): void;
+  isCancelled(request: number): boolean;
   destroyed(guard: number): void;
 }
 

@@ -14,7 +14,6 @@ const NO_BYTES = Buffer.alloc(0);
 
 /** A stream that writes the snapshot of a request. */
 export class Writer extends Writable implements SnapshotWriter {
-  cancelled = false;
   readonly #request: number;
   /** Each folder has an empty chunk, so that it keeps its place among the others. */
   readonly #folders = new Map<Buffer, string>();
@@ -28,6 +27,10 @@ export class Writer extends Writable implements SnapshotWriter {
     // An error of the stream fails the callback that uses it. Without a listener, it would also end
     // the process.
     this.on('error', () => undefined);
+  }
+
+  get cancelled(): boolean {
+    return bridge.isCancelled(this.#request);
   }
 
   writeFolder(path: string): Promise<void> {
@@ -51,7 +54,6 @@ export class Writer extends Writable implements SnapshotWriter {
   }
 
   cancel(): void {
-    this.cancelled = true;
     this.destroy(new LibraftError('STOPPED', 'the group has stopped'));
   }
 
@@ -75,7 +77,6 @@ export class Writer extends Writable implements SnapshotWriter {
  * folder.
  */
 export class Reader extends Readable implements SnapshotReader {
-  cancelled = false;
   readonly info: SnapshotInfo;
   readonly #request: number;
   /** `_read` was called, and no chunk was asked for since. */
@@ -146,8 +147,11 @@ export class Reader extends Readable implements SnapshotReader {
   }
 
   /** The next read fails. A restore that has read all may still succeed, and so bar no id. */
+  get cancelled(): boolean {
+    return bridge.isCancelled(this.#request);
+  }
+
   cancel(): void {
-    this.cancelled = true;
   }
 }
 

@@ -198,6 +198,11 @@ impl Bridge {
         alarm.time_ms().map(|it| it as f64)
     }
 
+    #[napi(catch_unwind)]
+    pub fn is_cancelled(&self, request: RequestId) -> bool {
+        self.mailbox.requests.with(request as u64, |it| it.is_cancelled()).unwrap_or(true)
+    }
+
     /// Executes a [`Step`] of the stream of a request.
     #[napi(catch_unwind)]
     pub fn step(&self, call: CallId, request: RequestId, bytes: &[u8], folder: Option<String>) {

@@ -6,7 +6,8 @@ const { Readable } = require('node:stream');
 const { pipeline } = require('node:stream/promises');
 const test = require('node:test');
 const { setImmediate: nextTurn } = require('node:timers/promises');
-const { Recorder, alone, errorOf, eventually } = require('./support.js');
+const { Change, generateClusterKey } = require('libraft');
+const { Recorder, alone, errorOf, eventually, textOf } = require('./support.js');
 const { folder, libraryThreads, openNode, startAlone } = require('./support.js');
 
 const MEBIBYTE = 1 << 20;
@@ -166,4 +167,59 @@ test('a save that fails fails the snapshot, and the group continues', async (t) 
   delete machine.saveSnapshot;
   assert.equal((await group.propose('y')).result.toString(), '2');
   await group.takeSnapshot();
+});
+
+test('a restore cancels the save of a view, and waits for the promise of its release', async (t) => {
+  const path = folder(t);
+  const clusterKey = generateClusterKey();
+  const options = { groupId: 1n, retainedEntries: 0 };
+  let leaderNode = await openNode(path, 1n, { clusterKey });
+  await startAlone(leaderNode, new Recorder());
+  const reopenLeader = async (key) => {
+    await leaderNode.close();
+    leaderNode = await openNode(path, 1n, { clusterKey: key });
+    const group = leaderNode.startGroup(options, new Recorder());
+    await group.waitReady();
+    return group;
+  };
+  let leader = await reopenLeader(clusterKey);
+
+  const steps = [];
+  const machine = Object.assign(new Concurrent(), {
+    async saveSnapshot(writable) {
+      if (steps.includes('restored')) return;
+      this.onSaving();
+      await eventually('the save is cancelled', () => writable.cancelled);
+    },
+    async releaseSnapshot() {
+      steps.push('releasing');
+      await this.let;
+      steps.push('released');
+    },
+    async restoreSnapshot(readable) {
+      steps.push('restored');
+      await textOf(readable);
+    },
+  });
+  const node = await openNode(path, 2n, { clusterKey });
+  const learner = node.startGroup(options, machine);
+  await leader.changeMembership([Change.addLearner(2n, node.status().address)]);
+  await learner.waitReady();
+  steps.length = 0;
+  const taken = learner.takeSnapshot();
+  await machine.saving;
+
+  // With another key, the leader cannot reach the learner.
+  leader = await reopenLeader(generateClusterKey());
+  const missed = (await leader.propose('missed')).index;
+  await leader.takeSnapshot();
+  await eventually('the log is compacted', () => leader.status().firstIndex > missed);
+  leader = await reopenLeader(clusterKey);
+  await eventually('the view is being released', () => steps.length > 0);
+  const { index } = await leader.propose('meanwhile');
+  await eventually('the learner keeps its log', () => learner.status().lastIndex >= index);
+  assert.deepEqual(steps, ['releasing']);
+  machine.go();
+  await taken;
+  assert.deepEqual(steps.slice(0, 3), ['releasing', 'released', 'restored']);
 });

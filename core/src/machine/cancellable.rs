@@ -9,7 +9,7 @@ use crate::types::error::{Code, Error};
 /// How much is written between two checks for cancellation.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// A reader or writer that ends a long callback when its group stops. It also keeps a request that
+/// A reader or writer that ends a long callback that is cancelled. It also keeps a request that
 /// is answered late from writing to a directory that the node has released.
 ///
 /// It also takes and fills whole buffers. A program that makes a single call would otherwise work

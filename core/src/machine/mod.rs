@@ -63,7 +63,8 @@ pub use traits::{
     ConcurrentStateMachine, Machine, OnDiskStateMachine, PreparedSnapshot, StateMachine,
 };
 
-const CANCELLED: &str = "the request was cancelled, because the group has stopped";
+const CANCELLED: &str =
+    "the request was cancelled, because the group has stopped, or a snapshot replaces its state";
 
 /// The kind of a state machine. See the module's documentation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -87,13 +88,23 @@ pub struct MachineError {
     pub message: String,
     is_synchronous: bool,
     pub(crate) is_host_fault: bool,
+    pub(crate) is_cancelled: bool,
 }
 
 impl MachineError {
     /// An error with this text. Use `.map_err(MachineError::new)?` where `?` alone does not
     /// compile: for strings, boxed errors and `anyhow::Error`.
     pub fn new(message: impl fmt::Display) -> MachineError {
-        MachineError { message: message.to_string(), is_synchronous: false, is_host_fault: false }
+        MachineError {
+            message: message.to_string(),
+            is_synchronous: false,
+            is_host_fault: false,
+            is_cancelled: false,
+        }
+    }
+
+    pub(crate) fn cancelled() -> MachineError {
+        MachineError { is_cancelled: true, ..MachineError::new(CANCELLED) }
     }
 
     /// Experimental: an error of `evaluate` for which this host is to blame, and not the request,
@@ -182,9 +193,10 @@ impl<T> Reply<T> {
         }
     }
 
-    /// Whether the request was cancelled, because the group has stopped or the node is closing.
-    /// Long-running work should then answer early. The result is ignored, but an error may still
-    /// bar the group's id: see [the contract](self#the-contract).
+    /// Whether the request was cancelled, because the group has stopped, the node is closing, or a
+    /// restore waits for the view that is being saved. Long-running work should then answer early.
+    /// The result is ignored, but an error may still bar the group's id: see
+    /// [the contract](self#the-contract).
     pub fn is_cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
     }
@@ -221,7 +233,7 @@ impl<T> Reply<T> {
         }
         // Work that was cut short may report success, and half a state must not become a snapshot.
         let is_void = self.is_cancelled() && !is_on(Bug::AcceptACancelledSave);
-        let result = if is_void { Err(MachineError::new(CANCELLED)) } else { result };
+        let result = if is_void { Err(MachineError::cancelled()) } else { result };
         if let Some(deliver) = self.deliver.take() {
             deliver(result);
         }

@@ -252,6 +252,8 @@ pub trait OnDiskStateMachine<R: IntoEntryResult = Bytes>: Send + 'static {
 pub trait PreparedSnapshot: Sized + Send + 'static {
     /// Writes the view to `writer`. Called on a snapshot thread, while `apply` may run on another.
     ///
+    /// A restore makes the writes fail, and begins when the view has been dropped.
+    ///
     /// It may still be running after the group has stopped, so the view must own what it reads.
     /// [`Node::close`](crate::Node::close) waits for it.
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()>;

@@ -59,4 +59,5 @@ mod store;
 mod store_on_disk;
 mod stores;
 mod supplied_connections;
+mod views;
 mod witnesses;

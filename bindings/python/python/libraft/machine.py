@@ -167,7 +167,7 @@ class ConcurrentStateMachine[Prepared](_AnyStateMachine):
     def release_snapshot(self, prepared: Prepared) -> None:
         """Called once for each view from `prepare_snapshot`, when it is no longer needed.
 
-        Not a coroutine.
+        `restore_snapshot` waits until all views are released. Not a coroutine.
         """
 
 

@@ -112,7 +112,7 @@ class SnapshotWriter(_Stream):
 
     @property
     def cancelled(self) -> bool:
-        """Whether the snapshot was cancelled: the group has stopped or the node is closing.
+        """Whether the snapshot was cancelled: by a restore, or because the group or the node stops.
 
         A `save_snapshot` that runs long before it writes should poll this and return early. Writes
         also fail once it is cancelled.

@@ -39,6 +39,9 @@ impl<C> SnapshotHandler<'_, C> {
         let Snapshots { schedule, log_size, .. } = &mut *self.snapshots;
         // raft-rs may have asked again while a suitable snapshot was being written.
         schedule.satisfy(self.consensus.log().snapshot_index());
+        if self.machine.is_restoring() {
+            schedule.on_overtaken();
+        }
         let is_ready = self.machine.has_state() && self.machine.is_restore_durable(&self.cx.outbox);
         if schedule.is_taking() || !is_ready {
             return None;

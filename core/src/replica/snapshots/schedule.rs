@@ -89,6 +89,8 @@ struct RunningSnapshot<C> {
     wanted: Option<Index>,
     /// The previous snapshot was found damaged meanwhile, which may be why this one fails.
     has_met_damage: bool,
+    /// A restore has cancelled it.
+    is_overtaken: bool,
 }
 
 pub enum SnapshotOutcome {
@@ -281,6 +283,12 @@ impl<C> SnapshotSchedule<C> {
         }
     }
 
+    pub fn on_overtaken(&mut self) {
+        if let Some(taking) = &mut self.taking {
+            taking.is_overtaken = true;
+        }
+    }
+
     pub fn on_lost(&mut self, cx: &Context<C>) {
         if !std::mem::replace(&mut self.is_lost, true) {
             tracing::warn!(group = cx.group_id(), "{}", ProblemKind::SnapshotLost.with(""));
@@ -410,6 +418,7 @@ impl<C> SnapshotSchedule<C> {
             was_due,
             wanted,
             has_met_damage: false,
+            is_overtaken: false,
         }));
     }
 
@@ -419,8 +428,14 @@ impl<C> SnapshotSchedule<C> {
         cx: &mut Context<C>,
         result: Result<SnapshotTaken>,
     ) -> Option<SnapshotOutcome> {
-        let RunningSnapshot { meta, calls, begun_at, was_due, wanted, has_met_damage, .. } =
-            *self.taking.take()?;
+        let taking = *self.taking.take()?;
+        // Nothing has gone wrong, and its calls get a snapshot of the restored state.
+        if taking.is_overtaken && result.is_err() {
+            self.calls.extend(taking.calls);
+            self.want(taking.wanted);
+            return None;
+        }
+        let RunningSnapshot { meta, calls, begun_at, was_due, wanted, has_met_damage, .. } = taking;
         let group = cx.group_id();
         let now = cx.now();
         let duration_ticks = cx.clock.since(begun_at);

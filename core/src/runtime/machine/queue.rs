@@ -9,6 +9,8 @@
 //! Queries wait apart from the other work, which they would otherwise delay in proportion to their
 //! number. A query may see later entries than those of its read. With a [`QueryHandler`], queries
 //! run on threads of their own, and only a restore and the end of the state machine wait for them.
+//!
+//! A restore cancels the views that were prepared before it, and begins when all are released.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -53,7 +55,7 @@ pub(in crate::runtime) enum QueuedWork {
     Evaluate(Batch),
     Query(Box<PendingQuery>),
     Task(Task),
-    /// A task that must not overlap a concurrent query either.
+    /// A task that must not overlap a concurrent query or a view either.
     Restore(Task),
     /// Drop a prepared snapshot, which runs the program's code.
     Release(Box<dyn SnapshotSaver>),
@@ -84,6 +86,7 @@ struct Prepared {
     /// Its job may wait behind those of other groups, for which the next start must not wait.
     unsaved: Arc<UntilStopped<PreparedView>>,
     view: Option<Arc<Mutex<PreparedView>>>,
+    cancellation: Cancellation,
     queue: Arc<MachineQueue>,
 }
 
@@ -98,7 +101,9 @@ struct PreparedView {
 
 impl SnapshotSaver for Prepared {
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
-        let Some(view) = self.unsaved.take() else { return };
+        let Some(view) = self.unsaved.take() else {
+            return reply.send(Err(MachineError::cancelled()));
+        };
         if self.queue.has_failed() {
             return reply.send(Err(MachineError::new("the state machine has failed")));
         }
@@ -107,19 +112,20 @@ impl SnapshotSaver for Prepared {
         // thread even if the program never answers.
         let reply = self.queue.until_stopped(reply);
         let view = own.clone();
-        let cancellation = &self.queue.cancellation;
+        let cancellation = &self.cancellation;
         let of_program = Reply::new(move |saved| {
             drop(view);
             if let Some(reply) = reply.take() {
                 reply.send(saved);
             }
-        });
+        })
+        .cancelled_by(cancellation);
         let level = self.queue.group.upgrade().map(|group| group.status().feature_level);
         let writer = Box::new(Cancellable::new(writer, cancellation).with_feature_level(level));
         if let Some(saver) = own.lock().saver.as_mut()
             && !cancellation.is_cancelled()
         {
-            saver.save(writer, of_program.cancelled_by(cancellation));
+            saver.save(writer, of_program);
         }
     }
 }
@@ -190,6 +196,7 @@ struct QueueState {
     waiting: VecDeque<QueuedWork>,
     queries: VecDeque<Box<PendingQuery>>,
     concurrent: ConcurrentQueries,
+    views: Views,
     /// How many queries have begun since the last other work.
     queries_in_turn: usize,
     /// A request is outstanding.
@@ -231,6 +238,17 @@ struct ConcurrentQueries {
     unanswered: usize,
     /// The state machine was dropped before those: see [`lingering`].
     guard: Option<StateGuard>,
+}
+
+/// The views of the current state.
+#[derive(Default)]
+struct Views {
+    /// A restore begins only after their release.
+    unreleased: usize,
+    /// Cancelled while a restore is queued, and when the group stops.
+    cancellation: Cancellation,
+    /// A restore does not wait until their jobs get a thread.
+    unsaved: Vec<Weak<UntilStopped<PreparedView>>>,
 }
 
 impl MachineQueue {
@@ -293,9 +311,30 @@ impl MachineQueue {
                 return;
             }
             QueuedWork::Query(query) => state.queries.push_back(query),
+            QueuedWork::Restore(_) => {
+                state.waiting.push_back(work);
+                state.views.cancellation.cancel();
+            }
             _ => state.waiting.push_back(work),
         }
+        self.discard_cancelled_views(state);
+    }
+
+    /// Releases the cancelled views whose save has not begun, and schedules the work that waits.
+    fn discard_cancelled_views(self: &Arc<MachineQueue>, mut state: MutexGuard<'_, QueueState>) {
+        let mut cancelled = Vec::new();
+        if state.views.cancellation.is_cancelled() {
+            cancelled = std::mem::take(&mut state.views.unsaved);
+        }
         self.schedule_thread(state);
+        for view in cancelled.iter().filter_map(Weak::upgrade) {
+            view.discard();
+        }
+    }
+
+    /// What cancels a view that the current task prepares.
+    pub(in crate::runtime) fn view_cancellation(&self) -> Cancellation {
+        self.state.lock().views.cancellation.clone()
     }
 
     /// Fails the queries that wait. Call it before a restore, which may leave half a state.
@@ -352,7 +391,13 @@ impl MachineQueue {
         drop(state);
         let unsaved =
             self.until_stopped(PreparedView { saver: Some(saver), queue: self.clone(), _guard });
-        Box::new(Prepared { unsaved, view: None, queue: self.clone() })
+        let mut state = self.state.lock();
+        state.views.unreleased += 1;
+        state.views.unsaved.retain(|earlier| earlier.strong_count() > 0);
+        state.views.unsaved.push(Arc::downgrade(&unsaved));
+        let cancellation = state.views.cancellation.clone();
+        self.discard_cancelled_views(state);
+        Box::new(Prepared { unsaved, view: None, cancellation, queue: self.clone() })
     }
 
     /// Holds a call or a reply that waits for an answer of the program. The stop of the group drops
@@ -376,7 +421,8 @@ impl MachineQueue {
     fn release(self: &Arc<MachineQueue>, saver: Box<dyn SnapshotSaver>) {
         let mut state = self.state.lock();
         if !state.closed || state.on_dropped.is_some() {
-            state.waiting.push_back(QueuedWork::Release(saver));
+            // A restore in the queue may be waiting for it.
+            state.waiting.push_front(QueuedWork::Release(saver));
             return self.schedule_thread(state);
         }
         drop(state);
@@ -432,6 +478,7 @@ impl MachineQueue {
         let mut state = self.state.lock();
         state.closed = true;
         self.cancellation.cancel();
+        state.views.cancellation.cancel();
         let _discarded = state.keep_releases();
         state.on_dropped = Some(done);
         self.schedule_thread(state);
@@ -497,6 +544,7 @@ impl MachineQueue {
             QueuedWork::Task(task) | QueuedWork::Restore(task) => task(self),
             QueuedWork::Release(saver) => {
                 drop_quietly(self.group_id, saver);
+                self.state.lock().views.unreleased -= 1;
                 self.answered(None);
             }
         }
@@ -775,7 +823,9 @@ impl QueueState {
 
     fn can_begin_other_work(&self) -> bool {
         match self.waiting.front() {
-            Some(QueuedWork::Restore(_)) => self.concurrent.unanswered == 0,
+            Some(QueuedWork::Restore(_)) => {
+                self.concurrent.unanswered == 0 && self.views.unreleased == 0
+            }
             next => next.is_some(),
         }
     }
@@ -788,7 +838,12 @@ impl QueueState {
         let may_query = self.has_serial_query();
         if self.can_begin_other_work() && (!may_query || self.queries_in_turn >= QUERIES_PER_TURN) {
             self.queries_in_turn = 0;
-            return self.waiting.pop_front();
+            let work = self.waiting.pop_front();
+            let is_restore = |work: &QueuedWork| matches!(work, QueuedWork::Restore(_));
+            if work.as_ref().is_some_and(is_restore) && !self.waiting.iter().any(is_restore) {
+                self.views.cancellation = Cancellation::default();
+            }
+            return work;
         }
         if !may_query {
             return None;

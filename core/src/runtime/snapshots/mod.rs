@@ -91,5 +91,7 @@ pub(super) fn prepare(
 }
 
 pub(super) fn save_failed(what: &str, queue: &MachineQueue, error: &MachineError) -> Error {
-    Error::rejected(Code::SaveFailed, describe(what, queue.group_id, error))
+    let is_for_restore = error.is_cancelled && !queue.is_stopped();
+    let code = if is_for_restore { Code::Busy } else { Code::SaveFailed };
+    Error::rejected(code, describe(what, queue.group_id, error))
 }

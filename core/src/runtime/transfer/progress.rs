@@ -12,6 +12,7 @@ use crate::runtime::calls::group_handle::{GroupHandle, TransferredBytes};
 use crate::runtime::supervisor::Job;
 use crate::runtime::system::System;
 use crate::snapshot::{Begin, Pace, TransferLink, broken};
+use crate::types::cancellation::Cancellation;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::message::PeerIdentity;
@@ -53,6 +54,7 @@ pub struct TransferProgress {
     job: OnceLock<Job>,
     link: OnceLock<Weak<TransferLink>>,
     cancellation: OnceLock<Error>,
+    of_view: OnceLock<Cancellation>,
     state: Mutex<ProgressState>,
 }
 
@@ -90,6 +92,7 @@ impl TransferProgress {
             job: Default::default(),
             link: Default::default(),
             cancellation: Default::default(),
+            of_view: Default::default(),
             state,
         }
     }
@@ -139,6 +142,11 @@ impl TransferProgress {
     /// even if its thread hangs.
     pub fn cancel(&self, reason: impl Display) {
         self.cancellation.get_or_init(|| broken(&reason.to_string()));
+    }
+
+    /// Cancels it with the view that it sends, so that no restore waits for a slow peer.
+    pub(super) fn cancel_with(&self, of_view: Cancellation) {
+        self.of_view.get_or_init(|| of_view);
     }
 
     pub fn is_cancelled(&self) -> bool {
@@ -240,6 +248,9 @@ impl Pace for TransferProgress {
     fn proceed(&self) -> Result<()> {
         if let Some(job) = self.job.get() {
             job.progress();
+        }
+        if self.of_view.get().is_some_and(Cancellation::is_cancelled) {
+            self.cancel("the group has stopped, or a snapshot replaces its state");
         }
         self.cancellation.get().cloned().map_or(Ok(()), Err)
     }

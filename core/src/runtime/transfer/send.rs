@@ -79,6 +79,7 @@ impl SendJob {
         let sizes = self.transfers.store.block_sizes();
         let progress = self.progress.clone();
         progress.enter(TransferStage::Preparing);
+        progress.cancel_with(queue.view_cancellation());
         let on_prepared = move || {
             progress.enter(TransferStage::Queued);
             Some(MachineAnswer::StreamPrepared)
