@@ -132,6 +132,17 @@ impl Disk for FileSystem {
         file::link_count(&self.resolve(path)?)
     }
 
+    fn stop_copy_on_write(&self, folder: &Path) {
+        if let Err(error) = self.resolve(folder).and_then(|it| file::stop_copy_on_write(&it)) {
+            tracing::warn!(folder = self.display(folder), %error, "cannot turn off copy on write");
+        }
+    }
+
+    fn still_copies_on_write(&self, path: &Path) -> bool {
+        let copies = |path| file::copies_on_write(&self.resolve(path).ok()?);
+        copies(path) == Some(true) && path.parent().and_then(copies) == Some(false)
+    }
+
     fn available_bytes(&self) -> io::Result<u64> {
         file::available_bytes(&self.root)
     }

@@ -95,6 +95,13 @@ pub trait Disk: Send + Sync + 'static {
     fn link_count(&self, path: &Path) -> io::Result<u64> {
         self.open(path, OpenMode::Read).map(|_| 1)
     }
+    /// Has the future files of a folder overwritten in place, if the disk can. With copy on write,
+    /// overwriting needs free space.
+    fn stop_copy_on_write(&self, _folder: &Path) {}
+    /// Whether a file is copied on write, although a new one in its folder would not be.
+    fn still_copies_on_write(&self, _path: &Path) -> bool {
+        false
+    }
     /// The bytes that an unprivileged process may still allocate here.
     fn available_bytes(&self) -> io::Result<u64>;
     /// The full path, for messages.

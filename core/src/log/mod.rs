@@ -8,7 +8,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -175,9 +175,11 @@ impl LogOptions {
         self.segment_bytes * self.segments_max as u64
     }
 
-    /// Whether a file can be recycled. It may have been created with other options.
+    /// Whether a file can be recycled. It may have been created with other options, or before
+    /// its folder stopped copy on write.
     fn suits(&self, file: &SegmentFile) -> bool {
         (self.first_bytes()..=2 * self.segment_bytes).contains(&file.bytes)
+            && !file.still_copies_on_write
     }
 
     fn checked(mut self) -> LogOptions {
@@ -247,6 +249,7 @@ impl Log {
     /// **Errors**: `Corrupted` with file and offset; `NewerFormat`; `Io`; `NoSpace`;
     /// `PermissionDenied`; `WrongIdentity` if the checkpoint store is not the one of this log.
     pub fn open(disk: Arc<dyn Disk>, options: LogOptions) -> Result<(Log, Vec<RecoveredGroup>)> {
+        disk.stop_copy_on_write(Path::new(""));
         with_reserve(&*disk, || Log::recover(Arc::clone(&disk), options.clone().checked()))
     }
 

@@ -97,14 +97,14 @@ impl NewestFile {
         NewestSegment::decode(&sector[..count], &display)
     }
 
-    /// Opens the file, or creates it if it is missing or has the wrong length, and durably writes
-    /// `newest` into it.
+    /// Opens the file, or creates it if it is missing, has the wrong length or is still copied on
+    /// write. Durably writes `newest` into it.
     pub fn open(disk: &dyn Disk, newest: NewestSegment) -> Result<NewestFile> {
         let new = path(NEW_FILE);
         let path = path(FILE);
         let display = disk.display(&path);
         let make = || {
-            if disk.exists(&path)? {
+            if disk.exists(&path)? && !disk.still_copies_on_write(&path) {
                 let file = disk.open(&path, OpenMode::ReadWrite)?;
                 if file.len()? == BLOCK_BYTES as u64 {
                     return Ok(file);

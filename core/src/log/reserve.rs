@@ -13,8 +13,8 @@ use crate::disk::{Disk, File, OpenMode, is_missing};
 use crate::types::error::{Code, Error, Result};
 
 const FILE: &str = "reserve";
-/// Bytes written at a time on a file system that cannot allocate blocks.
-const FILL_BYTES: u64 = 1 << 20;
+/// Bytes allocated at a time. btrfs frees an allocation only as a whole.
+const PIECE_BYTES: u64 = 1 << 20;
 
 /// What the log knows about its disk.
 #[derive(Clone, Copy)]
@@ -116,6 +116,11 @@ pub(super) fn bytes(disk: &dyn Disk) -> Result<u64> {
 pub(super) fn resize(disk: &dyn Disk, bytes: u64) -> Result<()> {
     let path = Path::new(FILE);
     let resize = || {
+        // A reserve from before its folder stopped copy on write may be a single allocation.
+        if disk.still_copies_on_write(path) {
+            disk.delete(path)?;
+            disk.sync_dir(Path::new(""))?;
+        }
         let file = match disk.open(path, OpenMode::ReadWrite) {
             Err(error) if is_missing(&error) => disk.open(path, OpenMode::CreateNew)?,
             opened => opened?,
@@ -134,13 +139,16 @@ pub(super) fn resize(disk: &dyn Disk, bytes: u64) -> Result<()> {
 }
 
 fn grow(file: &dyn File, old_bytes: u64, bytes: u64) -> io::Result<()> {
-    match file.allocate(old_bytes, bytes - old_bytes) {
-        Err(error) if error.kind() == io::ErrorKind::Unsupported => {}
-        allocated => return allocated,
+    let mut has_written = false;
+    for offset in (old_bytes..bytes).step_by(PIECE_BYTES as usize) {
+        let length = PIECE_BYTES.min(bytes - offset);
+        match file.allocate(offset, length) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => {
+                file.write_at(&vec![0; length as usize], offset)?;
+                has_written = true;
+            }
+            allocated => allocated?,
+        }
     }
-    let zeros = vec![0; FILL_BYTES as usize];
-    for offset in (old_bytes..bytes).step_by(zeros.len()) {
-        file.write_at(&zeros[..FILL_BYTES.min(bytes - offset) as usize], offset)?;
-    }
-    file.sync()
+    if has_written { file.sync() } else { Ok(()) }
 }

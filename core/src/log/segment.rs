@@ -42,6 +42,8 @@ pub(super) struct SegmentFile {
     pub display: Arc<str>,
     pub file: Arc<dyn File>,
     pub bytes: u64,
+    /// See [`Disk::still_copies_on_write`].
+    pub still_copies_on_write: bool,
 }
 
 /// One use of a segment file. Readers may still hold it after the file was recycled for
@@ -180,6 +182,7 @@ impl SegmentFiles {
         let folder = Path::new(JOURNAL_FOLDER);
         let fail = |what, path: &Path, error| Error::from_io(what, disk.display(path), &error);
         disk.create_dir(folder).map_err(|error| fail("create", folder, error))?;
+        disk.stop_copy_on_write(folder);
         let mut files = Vec::new();
         let mut next_number = 1;
         for name in disk.list(folder).map_err(|error| fail("list", folder, error))? {
@@ -198,7 +201,8 @@ impl SegmentFiles {
             let bytes = file.len().map_err(|error| fail("measure", &path, error))?;
             let bytes = bytes / BLOCK_BYTES as u64 * BLOCK_BYTES as u64;
             let display = disk.display(&path).into();
-            files.push(SegmentFile { number, path, display, file, bytes });
+            let still_copies_on_write = disk.still_copies_on_write(&path);
+            files.push(SegmentFile { number, path, display, file, bytes, still_copies_on_write });
         }
         Ok((SegmentFiles { disk, next_number: AtomicU64::new(next_number) }, files))
     }
@@ -224,7 +228,8 @@ impl SegmentFiles {
             let _ = self.disk.delete(&path);
         }
         let file = result.map_err(|error| Error::from_io("create", &display, &error))?;
-        Ok(SegmentFile { number, path, display: display.into(), file, bytes })
+        let display = display.into();
+        Ok(SegmentFile { number, path, display, file, bytes, still_copies_on_write: false })
     }
 
     fn make(&self, path: &Path, bytes: u64, written: u64) -> io::Result<Arc<dyn File>> {

@@ -213,6 +213,7 @@ impl CheckpointFolder for SledCheckpoints {
     fn generations(&self) -> Result<Vec<u64>> {
         let fail = |error| Error::from_io("list", self.folder.display(), &error);
         self.disk.create_dir(Path::new("")).map_err(fail)?;
+        self.disk.stop_copy_on_write(Path::new(""));
         let names = self.disk.list(Path::new("")).map_err(fail)?;
         let number = |name: &String| name.strip_suffix(BEFORE).unwrap_or(name).parse().ok();
         let mut generations: Vec<u64> = names.iter().filter_map(number).collect();

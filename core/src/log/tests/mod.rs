@@ -4,6 +4,7 @@
 
 mod checkpoint;
 mod codec;
+mod copy_on_write;
 mod damage;
 mod invariants;
 mod load;

@@ -145,6 +145,43 @@ pub fn allocate(file: &File, offset: u64, length: u64) -> io::Result<()> {
     }
 }
 
+/// Has btrfs overwrite the future files of a folder in place. Other file systems do that anyway, or
+/// cannot.
+#[cfg(target_os = "linux")]
+pub fn stop_copy_on_write(folder: &Path) -> io::Result<()> {
+    use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+    if copies_on_write(folder) != Some(true) {
+        return Ok(());
+    }
+    let folder = File::open(folder)?;
+    // The flags exclude each other, and one call cannot exchange them.
+    let flags = ioctl_getflags(&folder)? - IFlags::COMPRESSED;
+    ioctl_setflags(&folder, flags)?;
+    Ok(ioctl_setflags(&folder, flags | IFlags::NOCOW)?)
+}
+
+/// Whether btrfs copies this file on write, or the future files of this folder. `None` on another
+/// file system, or if it is unknown.
+#[cfg(target_os = "linux")]
+pub fn copies_on_write(path: &Path) -> Option<bool> {
+    const BTRFS: u32 = 0x9123_683e;
+    if rustix::fs::statfs(path).ok()?.f_type as u32 != BTRFS {
+        return None;
+    }
+    let flags = rustix::fs::ioctl_getflags(File::open(path).ok()?).ok()?;
+    Some(!flags.contains(rustix::fs::IFlags::NOCOW))
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn stop_copy_on_write(_folder: &Path) -> io::Result<()> {
+    Ok(())
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn copies_on_write(_path: &Path) -> Option<bool> {
+    None
+}
+
 /// Starts the write-back of a range, or waits for one that has begun. It is only an optimization,
 /// which some systems lack. But the kernel reports a disk error once, so a later sync may not.
 #[cfg(target_os = "linux")]

@@ -40,6 +40,14 @@ pub fn make_private(_path: &Path, _is_folder: bool) {}
 
 pub fn share_like_parent(_path: &Path, _is_folder: bool) {}
 
+pub fn stop_copy_on_write(_folder: &Path) -> io::Result<()> {
+    Ok(())
+}
+
+pub fn copies_on_write(_path: &Path) -> Option<bool> {
+    None
+}
+
 pub fn unprivileged_owner(_path: &Path) -> Option<u32> {
     None
 }
