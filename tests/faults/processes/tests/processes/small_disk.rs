@@ -94,6 +94,44 @@ fn a_node_starts_on_a_full_disk_and_is_refused_without_harm_if_it_has_no_reserve
     });
 }
 
+/// sled writes while it opens, so space can run out before its copy, during it, or afterwards.
+#[test]
+fn a_start_loses_nothing_wherever_it_runs_out_of_space() {
+    in_own_namespace("small_disk::a_start_loses_nothing_wherever_it_runs_out_of_space", || {
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "short-start").join("member");
+        let disk = Tmpfs::mount(&directory, 256 * MIB);
+        let mut sum = 0;
+        while bytes_below(&directory.join("log/values")) == 0 {
+            sum = count(&directory, 10, 100, 1000);
+        }
+        let sled = directory.join("log/sled");
+        let database = || {
+            let generations = fs::read_dir(&sled).unwrap().map(|entry| entry.unwrap().path());
+            fs::read(generations.max().unwrap().join("db")).unwrap()
+        };
+        let mut refusals = 0;
+        let copy_bytes = database().len();
+        // Each small file that a start writes takes a block.
+        let extras = (0..12).chain((4..15).map(|power| 1 << power)).map(|blocks| blocks * 4096);
+        let with_copy = extras.map(|bytes| copy_bytes + bytes);
+        for free_bytes in [0, 4096, copy_bytes / 2].into_iter().chain(with_copy) {
+            let _ = fs::remove_file(directory.join("log/reserve"));
+            fs::write(directory.join("gap"), vec![1; free_bytes]).unwrap();
+            disk.fill();
+            fs::remove_file(directory.join("gap")).unwrap();
+            let before = database();
+            let started = Node::open(node_options(&directory)).and_then(|it| it.close().wait());
+            disk.clear();
+            let Err(error) = started else { continue };
+            assert_eq!(error.code, Code::NoSpace, "with {free_bytes} bytes: {error}");
+            assert!(database() == before, "with {free_bytes} bytes, sled was changed: {error}");
+            refusals += 1;
+        }
+        assert!(refusals >= 3, "sled was opened without room for its copy");
+        assert_eq!(count(&directory, 1, 1, 1), sum + 1);
+    });
+}
+
 #[test]
 fn a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good() {
     let name = "small_disk::a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good";
