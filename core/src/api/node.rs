@@ -50,13 +50,11 @@ impl Node {
     /// `InsecureAddress`; `Forked` if this process was forked from one that had opened a node,
     /// unless either node has a `checkpoint_store`.
     pub fn open(options: NodeOptions) -> Result<Node> {
-        let node = Node::of_handle(crate::runtime::open(options)?);
-        let handle = node.handle();
         // The process may change its working directory.
-        let directory = &handle.options().directory;
-        handle
-            .control()
-            .listen(std::path::absolute(directory).unwrap_or_else(|_| directory.clone()));
+        let directory = std::path::absolute(&options.directory).unwrap_or(options.directory);
+        let options = NodeOptions { directory: directory.clone(), ..options };
+        let node = Node::of_handle(crate::runtime::open(options)?);
+        node.handle().control().listen(directory);
         Ok(node)
     }
 

@@ -62,7 +62,10 @@ impl Catalog {
     /// moves. A client key opens every store.
     ///
     /// The stores get the catalog's `options`. With `store_directory`, each has a folder of its own
-    /// in that, unless its `data` begins with `memory`.
+    /// in that, unless its `data` begins with `memory`. The first start records whether the node
+    /// has that option, and waits for the disk to do so.
+    ///
+    /// **Errors**: `InvalidArgument` if the option was dropped, or added on a node that has stores.
     pub fn start_stores(node: &Node, options: GroupOptions) -> Result<Catalog> {
         let factory = Factory::Stores(Arc::new(StoreFactory::new(node, &options)?));
         Catalog::start_with(node, GroupOptions { store_directory: None, ..options }, factory)

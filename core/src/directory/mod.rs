@@ -33,6 +33,7 @@ mod mark;
 mod presence;
 mod receipt;
 mod recoveries;
+mod store_place;
 mod user;
 
 pub use identity::{
@@ -44,6 +45,7 @@ pub(crate) use presence::Presence;
 pub use receipt::{Receipt, Secret};
 pub use recoveries::Recoveries;
 pub(crate) use recoveries::UnfinishedPlan;
+pub(crate) use store_place::StorePlace;
 pub(crate) use user::check_user;
 
 use lock::{DirectoryLock, KeptLock};

@@ -181,6 +181,50 @@ fn a_damaged_file_stops_only_its_member_which_returns_without_it() {
     assert_eq!(count(&open(&folder, 3, 3, OnDisk)), 21);
 }
 
+/// Runs a catalog of one node until it is ready, and creates the store `new` in it.
+fn run_catalog(folder: &Folder, kind: Kind, new: Option<u64>) -> libraft::Result<()> {
+    let node = Node::open(node_options(folder, 1)).unwrap();
+    let started = Catalog::start_stores(&node, options(folder, 1, 1, kind));
+    if let Ok(catalog) = &started {
+        catalog.wait_ready(TIMEOUT).wait().unwrap();
+        if let Some(group_id) = new {
+            catalog.create_group(GroupSpec::new(group_id, [1])).wait().unwrap();
+        }
+    }
+    node.close().wait().unwrap();
+    started.map(drop)
+}
+
+#[test]
+fn the_node_of_a_catalog_refuses_to_drop_its_store_directory() {
+    let folder = Folder::with_key();
+    run_catalog(&folder, InMemory, None).unwrap();
+    run_catalog(&folder, OnDisk, None).unwrap();
+    let error = run_catalog(&folder, InMemory, None).unwrap_err();
+    assert_eq!(error.code, Code::InvalidArgument);
+    assert!(error.message.contains("with `store_directory`"), "{error}");
+    run_catalog(&folder, OnDisk, Some(7)).unwrap();
+}
+
+#[test]
+fn the_node_of_a_catalog_refuses_a_store_directory_once_it_has_stores() {
+    let folder = Folder::with_key();
+    run_catalog(&folder, InMemory, Some(7)).unwrap();
+    let error = run_catalog(&folder, OnDisk, None).unwrap_err();
+    assert!(error.message.contains("without `store_directory`"), "{error}");
+    run_catalog(&folder, InMemory, Some(8)).unwrap();
+}
+
+#[test]
+fn without_a_record_of_its_store_directory_a_node_goes_by_the_stores_that_it_has() {
+    let folder = Folder::with_key();
+    run_catalog(&folder, OnDisk, Some(7)).unwrap();
+    fs::remove_file(folder.node(1).join("stores-on-disk")).unwrap();
+    assert_eq!(run_catalog(&folder, InMemory, None).unwrap_err().code, Code::InvalidArgument);
+    run_catalog(&folder, OnDisk, None).unwrap();
+    assert!(folder.node(1).join("stores-on-disk").exists());
+}
+
 #[test]
 fn a_catalog_gives_each_store_a_folder_and_a_client_follows_one_with_its_watch_and_lock() {
     let folder = Folder::with_key();

@@ -138,6 +138,7 @@ pub struct HeldGroup {
     pub successor: Option<Uuid>,
     /// It was stopped as a second formation: see `health/conflicts.rs`.
     pub is_stopped: bool,
+    pub has_on_disk_machine: bool,
     /// As last recorded: see [`memberships`]. Empty unless the replica has a log.
     pub members: Vec<status::Member>,
     /// The index up to which the state must come from a snapshot, because the log lacks those
@@ -168,6 +169,7 @@ impl HeldGroup {
             predecessors: membership.predecessors().take_while(|it| *it != formation).collect(),
             successor: meta.is_fenced().then_some(successor),
             is_stopped: !meta.stop_reason.is_empty(),
+            has_on_disk_machine: meta.has_on_disk_machine,
             members: membership.to_public(),
             snapshot_index_min: (restoring.map(|(_, index)| index))
                 .or(needs_snapshot.then_some(group.compacted_index)),

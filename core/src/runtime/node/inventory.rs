@@ -23,6 +23,8 @@ pub(crate) struct GroupInventory {
     awaited_groups: Mutex<BTreeSet<GroupId>>,
     /// The catalogs that this node was a member of when it was opened, or when they last stopped.
     catalogs: Mutex<BTreeSet<GroupId>>,
+    /// Whether a group of a catalog had its state on disk when the node was opened.
+    pub(crate) had_catalog_state_on_disk: bool,
 }
 
 struct StoppedReplica {
@@ -44,6 +46,8 @@ impl GroupInventory {
                 recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
             ),
             stopped_replicas: Mutex::default(),
+            had_catalog_state_on_disk: held()
+                .any(|(_, held)| held.generation != 0 && held.has_on_disk_machine),
             catalogs: Mutex::new(catalogs.map(|(group_id, _)| group_id).collect()),
             undeleted_states: Mutex::new(recovered.iter().filter_map(undeleted).collect()),
             awaited_groups: Mutex::new(awaited.map(|(group_id, _)| group_id).collect()),
