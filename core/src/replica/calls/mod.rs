@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use self::evaluation::Evaluator;
 use self::forwarded::ForwardedProposals;
-use self::pending::{LOST_LEADERS_MAX, PendingProposals, lost_leaders_error};
+use self::pending::{LostLeaders, PendingProposals};
 pub use self::proposing::CallHandler;
 use self::reads::Reads;
 use self::room::{RoomWaiters, fits};
@@ -77,16 +77,14 @@ pub fn lack_of_level<C>(cx: &Context<C>, membership: &Membership) -> Option<&'st
     is_lacking.then_some(message)
 }
 
-/// How many leaders may have died with a client's earlier attempts. A lost connection looks the
-/// same to the client, but ends no term.
-fn leaders_lost_by_client((key, consensus): (&EntryKey, &Consensus)) -> u8 {
+/// The leaders that may have died with a client's earlier attempts.
+fn leaders_lost_by_client((key, consensus): (&EntryKey, &Consensus)) -> LostLeaders {
     if key.lost_members == 0 {
-        return 0;
+        return LostLeaders::default();
     }
     let log = consensus.log();
     let begun_in = log.term_of(key.begun_after.max(log.compacted_index()));
-    let terms = begun_in.map_or(0, |term| consensus.term() - term);
-    key.lost_members.min(terms.try_into().unwrap_or(u8::MAX))
+    LostLeaders { count: key.lost_members, since: begun_in.unwrap_or(consensus.term()) }
 }
 
 fn lags<C>(cx: &Context<C>, machine: &MachineTracker) -> bool {
@@ -172,7 +170,7 @@ impl<C> Calls<C> {
     /// `consensus` is `None` until the group has formed.
     pub fn propose(
         &mut self,
-        cx: &mut Context<C>,
+        cx: &Context<C>,
         (consensus, membership): (Option<&Consensus>, &Membership),
         proposals: Vec<(Payload, C)>,
         deadline: Tick,
@@ -182,12 +180,14 @@ impl<C> Calls<C> {
         for (payload, call) in proposals {
             let sizes = 1..=cx.options.group.proposal_bytes_max;
             debug_assert!(sizes.contains(&(payload.len() as u64)), "`Group` refuses other sizes");
-            let lost_leaders = payload.key().zip(of_requests).map_or(0, leaders_lost_by_client);
-            if lost_leaders < LOST_LEADERS_MAX {
-                self.proposals.enqueue(payload, call, deadline, expected_term, lost_leaders);
-            } else {
-                cx.outbox.fail(call, lost_leaders_error());
-            }
+            let lost = payload.key().zip(of_requests).map(leaders_lost_by_client);
+            self.proposals.enqueue(
+                payload,
+                call,
+                deadline,
+                expected_term,
+                lost.unwrap_or_default(),
+            );
         }
     }
 
@@ -232,7 +232,7 @@ impl<C> Calls<C> {
             self.proposals.complete_terms(|own| own < term, &mut Vec::new(), lost);
         }
         if evaluates(cx, membership) {
-            self.proposals.count_lost_leader(cx.raft_id(), cx.outbox.completions());
+            self.proposals.count_lost_leader(cx.raft_id());
         }
         // A new leader replaced these proposals before they were committed, so they are retried.
         self.proposals.take_back_terms(term);

@@ -30,11 +30,20 @@ const WAIT_SAMPLES: usize = 3;
 /// A request is not sent again once this many leaders have died with it.
 pub const LOST_LEADERS_MAX: u8 = 2;
 
-/// The end of a request with which that many leaders have died.
-pub fn lost_leaders_error() -> Error {
-    let message = "two leaders have died or were cut off while they had this request, so it is not \
-                   sent again: it may be what makes `evaluate` crash";
-    Error::rejected(Code::EvaluateFailed, message)
+/// The members that have neither answered nor refused a request.
+#[derive(Clone, Copy, Default)]
+pub struct LostLeaders {
+    pub count: u8,
+    /// The term in which the call began, or an earlier one.
+    pub since: Term,
+}
+
+impl LostLeaders {
+    /// A client also counts lost connections, which end no term. It may be back before the term of
+    /// a dead leader has ended, so only the term of the next dispatch decides.
+    fn are_too_many(self, term: Term) -> bool {
+        self.count >= LOST_LEADERS_MAX && term >= self.since + Term::from(LOST_LEADERS_MAX)
+    }
 }
 
 /// A proposal that has not been dispatched.
@@ -43,12 +52,24 @@ struct QueuedProposal<C> {
     completion: C,
     deadline: u64,
     expected_term: Option<Term>,
-    lost_leaders: u8,
+    lost_leaders: LostLeaders,
 }
 
 impl<C> QueuedProposal<C> {
     fn allows(&self, term: Term) -> bool {
         self.expected_term.is_none_or(|expected| expected == term)
+            && !self.lost_leaders.are_too_many(term)
+    }
+
+    /// Why it does not allow `term`.
+    fn refusal(&self, term: Term) -> Error {
+        if let Some(expected) = self.expected_term.filter(|expected| *expected != term) {
+            let message = format!("the proposal expects term {expected}, but the term is {term}");
+            return Error::rejected(Code::TermMismatch, message);
+        }
+        let message = "two leaders have died or were cut off while they had this request, so it \
+                       is not sent again: it may be what makes `evaluate` crash";
+        Error::rejected(Code::EvaluateFailed, message)
     }
 }
 
@@ -85,8 +106,7 @@ struct ProposalSlot<C> {
     bytes: u32,
     /// It allows only the term of its run.
     expects_term: bool,
-    /// How many other leaders have neither answered nor refused it, if it is a request.
-    lost_leaders: u8,
+    lost_leaders: LostLeaders,
     deadline: u64,
 }
 
@@ -166,7 +186,7 @@ impl<C> PendingProposals<C> {
         completion: C,
         deadline: u64,
         expected_term: Option<Term>,
-        lost_leaders: u8,
+        lost_leaders: LostLeaders,
     ) {
         self.count += 1;
         self.made += 1;
@@ -183,22 +203,20 @@ impl<C> PendingProposals<C> {
         });
     }
 
-    /// Fails the next queued proposal if it expects another term. Returns whether it has.
+    /// Fails the next queued proposal if it must not be sent in `term`. Returns whether it has.
     pub fn reject_mismatch(&mut self, term: Term, done: &mut CompletedCalls<C>) -> bool {
-        let next = self.queue.front().and_then(|queued| queued.expected_term);
-        let Some(expected) = next.filter(|expected| *expected != term) else { return false };
-        let queued = self.queue.pop_front().expect("it has an expected term");
+        let Some(queued) = self.queue.pop_front_if(|it| !it.allows(term)) else { return false };
         self.count -= 1;
         self.bytes -= queued.payload.len() as u64;
         self.queue_bytes -= queued.payload.len() as u64;
-        let message = format!("the proposal expects term {expected}, but the term is {term}");
-        done.push((queued.completion, Err(Error::rejected(Code::TermMismatch, message))));
+        let error = queued.refusal(term);
+        done.push((queued.completion, Err(error)));
         true
     }
 
     /// Dequeues the next proposals for dispatch: as many as fit into `bytes_max`, but at least one.
-    /// It stops before one that expects another term. Returns the data of their entries. Short ones
-    /// share a few buffers.
+    /// It stops before one that does not allow the term. Returns the data of their entries. Short
+    /// ones share a few buffers.
     pub fn dispatch(
         &mut self,
         raft_id: RaftId,
@@ -288,20 +306,11 @@ impl<C> PendingProposals<C> {
     }
 
     /// The dispatched proposals are requests, and will never be applied. A live leader refuses
-    /// those that it holds, so each that went to another member counts a death. Fails those that
-    /// may have caused too many.
-    pub fn count_lost_leader(&mut self, own: RaftId, done: &mut CompletedCalls<C>) {
-        let mut suspects = Vec::new();
-        for run in self.runs.iter_mut().filter(|run| run.to != own) {
-            for (slot, sequence) in run.slots.iter_mut().zip(run.first_sequence..) {
-                slot.lost_leaders += 1;
-                if slot.lost_leaders >= LOST_LEADERS_MAX {
-                    suspects.push(sequence);
-                }
-            }
-        }
-        for sequence in suspects {
-            self.complete(sequence, done, Err(lost_leaders_error()));
+    /// those that it holds, so each that went to another member counts a death.
+    pub fn count_lost_leader(&mut self, own: RaftId) {
+        let runs = self.runs.iter_mut().filter(|run| run.to != own);
+        for slot in runs.flat_map(|run| &mut run.slots) {
+            slot.lost_leaders.count = slot.lost_leaders.count.saturating_add(1);
         }
     }
 

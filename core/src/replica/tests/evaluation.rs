@@ -292,6 +292,19 @@ fn the_members_that_a_client_has_lost_count_as_deaths_only_if_as_many_terms_have
 }
 
 #[test]
+fn a_request_that_returns_before_its_second_leader_is_replaced_reaches_no_third() {
+    let mut world = evaluating(3);
+    let begun_after = world.status(1).applied_index;
+    world.elect_by_transfer(2);
+    let key = EntryKey { begun_after, lost_members: 2, ..EntryKey::given(1) };
+    super::leader_transfer::machine_fails(&mut world, 2);
+    world.network.clear();
+    let [call] = world.request(3, [("a", Some(key))]);
+    world.run(&[&[1, 2, 3]], 60);
+    assert_eq!(world.code(call), FAILED);
+}
+
+#[test]
 fn a_full_disk_refuses_the_batch_and_later_requests_are_served() {
     let mut world = evaluating(3);
     let [own] = world.plain(1, ["a"]);
