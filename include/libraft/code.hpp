@@ -253,6 +253,8 @@ enum class ProblemKind : std::int32_t {
   inactive_second_group = LIBRAFT_PROBLEM_INACTIVE_SECOND_GROUP,
   /// This node has asked to join the group, so far in vain.
   join_fails = LIBRAFT_PROBLEM_JOIN_FAILS,
+  /// This node has joined, but the group cannot lose a voter to it yet.
+  joining = LIBRAFT_PROBLEM_JOINING,
   /// The group has no leader that this node knows.
   no_leader = LIBRAFT_PROBLEM_NO_LEADER,
   /// The leader commits nothing.
@@ -287,6 +289,8 @@ enum class ProblemKind : std::int32_t {
   class_differs = LIBRAFT_PROBLEM_CLASS_DIFFERS,
   /// The leader's class cannot run a timer of a replicated object.
   timer_waits = LIBRAFT_PROBLEM_TIMER_WAITS,
+  /// `apply` has returned other results here than on another member.
+  results_differ = LIBRAFT_PROBLEM_RESULTS_DIFFER,
   /// The catalog has not started the groups of this node yet.
   catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
   /// The catalog has lost groups, and no node runs them.

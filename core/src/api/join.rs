@@ -2,7 +2,8 @@
 //!
 //! It is an admin client, and repeats *look at the leader's members, and ask for the next step*.
 //! Each step is an ordinary change, so it is safe to repeat, and any start continues the last one.
-//! Once the node has been a member, it asks for nothing but its vote.
+//! Once the node has been a member, it asks for nothing but its vote, unless it is removed while
+//! the leader does not hear it. For a learner, `replica/members/standby.rs` says what follows.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -62,15 +63,33 @@ impl Join {
         })
     }
 
-    /// Asks until the node has its place, or the group stops on it.
-    pub fn start(self, group: &Group, network: Box<dyn Network>) {
+    /// Asks until the node has its place, and again if it loses that while it is cut off.
+    pub fn start(self, group: &Group, network: impl Fn() -> Box<dyn Network> + Send + 'static) {
         let group = group.clone();
         group.handle().is_joining.store(true, Ordering::Relaxed);
         scheduler::start(Box::pin(async move {
-            // Either fails only if the node closes.
-            let _ = first(self.watch(&group), self.ask(&group, network)).await;
-            group.handle().is_joining.store(false, Ordering::Relaxed);
+            loop {
+                // Either fails only if the node closes.
+                let _ = first(self.watch(&group), self.ask(&group, network())).await;
+                group.handle().is_joining.store(false, Ordering::Relaxed);
+                self.problem.lock().take();
+                if !self.is_removed_later(&group).await {
+                    return;
+                }
+                group.handle().is_joining.store(true, Ordering::Relaxed);
+            }
         }));
+    }
+
+    /// Returns `false` when the group stops on this node.
+    async fn is_removed_later(&self, group: &Group) -> bool {
+        let pause = self.node.election_timeout();
+        while self.scheduler.sleep(pause).await.is_ok() && !group.handle().has_ended() {
+            if group.handle().was_removed_unheard() {
+                return true;
+            }
+        }
+        false
     }
 
     /// Ends when the replica itself shows that there is nothing to ask for, so that a voter needs
@@ -228,10 +247,15 @@ impl Group {
             let was_joining = self.is_joining();
             match self.catch_up().timeout(left()).await {
                 Err(error) if error.code == Code::Removed && was_joining && !left().is_zero() => {}
+                Ok(()) if self.is_joining() && self.is_learner() && !left().is_zero() => {}
                 result => return result,
             }
             scheduler.sleep(Duration::from_millis(self.node.options().tick_ms)).await?;
         }
+    }
+
+    fn is_learner(&self) -> bool {
+        self.status().is_ok_and(|status| status.role == Role::Learner)
     }
 }
 

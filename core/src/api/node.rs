@@ -124,7 +124,7 @@ impl Node {
         let join = (!options.join.is_empty()).then(|| Join::new(self, &options)).transpose()?;
         let group = Group::new(handle.clone(), handle.start_group(options, None, machine.into())?);
         if let Some(join) = join {
-            join.start(&group, Box::new(Tcp));
+            join.start(&group, || Box::new(Tcp));
         }
         Ok(group)
     }

@@ -110,6 +110,8 @@ bugs! {
     KeepTheLogOfAFailedMachine,
     /// A witness drops entries that only its leader has.
     ReleaseWhatOneServerHas,
+    /// A learner gets a vote although the witness has not been keeping its log for it.
+    PromoteWhomNoWitnessServes,
     /// Every heartbeat response makes the leader resend all entries that a lagging member lacks.
     HeedEveryAnswer,
     /// The commit index of a heartbeat is trusted, even if it is beyond the end of the log.

@@ -65,9 +65,9 @@ pub struct NodeOptions {
     /// counts as 40 MiB. The log also allocates a reserve of about 60 MiB, and the disk must have
     /// at least 256 MiB.
     pub free_bytes_min: u64,
-    /// Allows the node to listen on an address that is not loopback without `cluster_key` or
-    /// `certificate`. Then connections are neither encrypted nor authenticated: anyone who can
-    /// reach the port can read and change the data.
+    /// Without `cluster_key` or `certificate`, a node listens only on loopback, and on Linux admits
+    /// only its own user and root. This option lifts both limits. Connections are then neither
+    /// encrypted nor authenticated: anyone who can reach the port can read and change the data.
     pub insecure_transport: bool,
     /// The storage for snapshots, instead of `snapshot_directory`: a path, s3://bucket/prefix, or
     /// a storage that you implement. Nodes may share a storage, since each uses its own object
@@ -126,7 +126,7 @@ pub struct NodeOptions {
     pub memory_bytes_max: u64,
     /// How many remote clients may be connected to this node's port at a time. With 0, the node
     /// serves none. Each client takes a file descriptor, and may connect to every node. Without
-    /// `cluster_key` or `certificate`, every client is an admin.
+    /// `cluster_key` or `certificate`, every client that gets in is an admin.
     pub clients_max: u64,
     /// Compresses the snapshots that this node stores or sends, with Zstandard. Every node reads
     /// both forms, so you may change this at any start, node by node. What is already stored stays
@@ -388,7 +388,8 @@ pub struct GroupOptions {
     /// removed. It never forms a group in this way.
     pub join: Vec<String>,
     /// With `join`, the node becomes a voter if the group has fewer than this many. Otherwise it
-    /// stays a learner.
+    /// is a learner, until it takes the vote of a voter that stops or stays silent, which is then
+    /// removed. With 0, it never takes a vote.
     pub join_voters: u64,
     /// The client key for `join`, with the role admin, or the path of a file that has it. By
     /// default, one is derived from `cluster_key`.

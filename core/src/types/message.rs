@@ -174,6 +174,7 @@ pub enum PeerMessage {
         /// The sender has not received the receiver's hash yet.
         answer_wanted: bool,
     },
+    ResultHashes(Box<ResultHashes>),
     /// A member sends the leader its `member_text` and `machine_version`, until the membership
     /// records them.
     Introduction {
@@ -263,6 +264,19 @@ pub struct ConfigurationView {
     pub commit_index: Index,
     /// How many heartbeat responses the leader had got.
     pub report_count: u64,
+}
+
+/// What a member's `apply` has returned: see `replica/machine/results.rs`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResultHashes {
+    /// A number that differs at each start of the replica.
+    pub start: u64,
+    /// The member has applied the entries after this one itself.
+    pub since: Index,
+    /// The last entry that was hashed.
+    pub through: Index,
+    /// Of consecutive ranges, up to the one with `through`.
+    pub hashes: Vec<u32>,
 }
 
 /// Into how many buckets a [`NodeHeartbeat`] divides the sleeping groups.

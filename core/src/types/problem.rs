@@ -191,7 +191,7 @@ table! {
         #[runbook = "majority-is-lost"]
         #[severity(Warning)] BackupAhead = 212,
         /// This witness keeps a growing log for a member that does not store it.
-        #[advice = "A witness keeps every entry until all full members have it, learners too. \
+        #[advice = "A witness keeps every entry until all full voters have it. \
             `raftctl members` shows which one is behind. Start or replace that member before the \
             disk of the witness is full."]
         #[runbook = "member-is-down"]
@@ -293,6 +293,10 @@ table! {
             `advertised_address`."]
         #[runbook = "nodes-do-not-connect"]
         #[severity(Warning)] JoinFails = 317,
+        /// This node has joined, but the group cannot lose a voter to it yet.
+        #[advice = "It is catching up, or a voter is missing, whose vote a node with `join` is \
+            about to take. This ends by itself."]
+        #[severity(Unready)] Joining = 318,
 
         // 4xx: the other members.
         /// The group has no leader that this node knows.
@@ -374,6 +378,12 @@ table! {
         #[advice = "The timer is kept, and tried every 10 s. Install a program that has its \
             command, and the classes that the state holds."]
         #[severity(Warning)] TimerWaits = 511,
+        /// `apply` has returned other results here than on another member.
+        #[advice = "It is not deterministic, or the members run programs that differ, so their \
+            states may differ too. The detail names the other nodes. The problem lasts until one of \
+            the two restarts. **Copy the states before you restart or replace any member.**"]
+        #[runbook = "state-machine-fails"]
+        #[severity(Warning)] ResultsDiffer = 512,
 
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.

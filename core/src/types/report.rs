@@ -150,6 +150,9 @@ pub struct MemberReport {
     /// Only a witness has it. On the wire it follows the other fields, if it is there.
     #[serde(skip)]
     pub witness: Option<WitnessReport>,
+    /// It is a joiner: see `members/standby.rs`. On the wire it follows `witness`, if it is set.
+    #[serde(skip)]
+    pub wants_vote: bool,
 }
 
 /// What a witness reports about its log: see `members/witness.rs`.

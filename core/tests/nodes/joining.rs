@@ -67,6 +67,26 @@ fn of_nodes_that_join_at_once_only_as_many_get_a_vote_as_were_asked_for() {
 }
 
 #[test]
+fn servers_that_are_replaced_one_by_one_keep_their_majority_and_an_old_one_joins_again() {
+    let folder = Folder::with_key();
+    let mut members = founders(&folder, 3);
+    let join = |node_id| {
+        let others = (1..=6).filter(|it| *it != node_id).map(|it| folder.address(it));
+        let options = GroupOptions { join: others.collect(), ..waiting() };
+        let member = start(open(&folder, node_id), options, Behaviour::default());
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
+        member
+    };
+    for node_id in 4..=6 {
+        members.push(join(node_id));
+        members.remove(0).node.close().wait().unwrap();
+    }
+    propose(&members[0].group, "second").unwrap();
+    await_roles(&members[0], &[(4, Voter), (5, Voter), (6, Voter)]);
+    assert_eq!(join(1).probe.texts(), ["first", "second"]);
+}
+
+#[test]
 fn a_removed_node_stays_out_until_it_starts_again_with_or_without_its_data() {
     let folder = Folder::with_key();
     let members = founders(&folder, 2);

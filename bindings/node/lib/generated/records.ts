@@ -579,6 +579,7 @@ export interface CatalogGroup {
  * - `'inactive-second-group'`: Another node still has a replica of an earlier formation, which has
  *   no leader.
  * - `'join-fails'`: This node has asked to join the group, so far in vain.
+ * - `'joining'`: This node has joined, but the group cannot lose a voter to it yet.
  * - `'no-leader'`: The group has no leader that this node knows.
  * - `'stalled'`: The leader commits nothing.
  * - `'unheard'`: The messages of this node do not reach the leader.
@@ -597,6 +598,7 @@ export interface CatalogGroup {
  *   work.
  * - `'class-differs'`: The class of a replicated object does not match its state.
  * - `'timer-waits'`: The leader's class cannot run a timer of a replicated object.
+ * - `'results-differ'`: `apply` has returned other results here than on another member.
  * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
  * - `'groups-lost'`: The catalog has lost groups, and no node runs them.
  * - `'id-in-use'`: The catalog has a group with this id, but the program has started that id
@@ -653,6 +655,7 @@ export type ProblemKind =
   | 'awaits-restore'
   | 'inactive-second-group'
   | 'join-fails'
+  | 'joining'
   | 'no-leader'
   | 'stalled'
   | 'unheard'
@@ -670,6 +673,7 @@ export type ProblemKind =
   | 'machine-lingers'
   | 'class-differs'
   | 'timer-waits'
+  | 'results-differ'
   | 'catalog-starting'
   | 'groups-lost'
   | 'id-in-use'

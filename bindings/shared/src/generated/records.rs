@@ -649,116 +649,124 @@ impl From<libraft::ProblemKind> for Value {
                 &const { Shape::new(58, "ProblemKind").constant("JoinFails", 317) },
                 Vec::new(),
             ),
+            ProblemKind::Joining => Value::Record(
+                &const { Shape::new(59, "ProblemKind").constant("Joining", 318) },
+                Vec::new(),
+            ),
             ProblemKind::NoLeader => Value::Record(
-                &const { Shape::new(59, "ProblemKind").constant("NoLeader", 401) },
+                &const { Shape::new(60, "ProblemKind").constant("NoLeader", 401) },
                 Vec::new(),
             ),
             ProblemKind::Stalled => Value::Record(
-                &const { Shape::new(60, "ProblemKind").constant("Stalled", 402) },
+                &const { Shape::new(61, "ProblemKind").constant("Stalled", 402) },
                 Vec::new(),
             ),
             ProblemKind::Unheard => Value::Record(
-                &const { Shape::new(61, "ProblemKind").constant("Unheard", 403) },
+                &const { Shape::new(62, "ProblemKind").constant("Unheard", 403) },
                 Vec::new(),
             ),
             ProblemKind::ProposalsWait => Value::Record(
-                &const { Shape::new(62, "ProblemKind").constant("ProposalsWait", 404) },
+                &const { Shape::new(63, "ProblemKind").constant("ProposalsWait", 404) },
                 Vec::new(),
             ),
             ProblemKind::Unlinked => Value::Record(
-                &const { Shape::new(63, "ProblemKind").constant("Unlinked", 405) },
+                &const { Shape::new(64, "ProblemKind").constant("Unlinked", 405) },
                 Vec::new(),
             ),
             ProblemKind::MemberEmptied => Value::Record(
-                &const { Shape::new(64, "ProblemKind").constant("MemberEmptied", 406) },
+                &const { Shape::new(65, "ProblemKind").constant("MemberEmptied", 406) },
                 Vec::new(),
             ),
             ProblemKind::Opening => Value::Record(
-                &const { Shape::new(65, "ProblemKind").constant("Opening", 501) },
+                &const { Shape::new(66, "ProblemKind").constant("Opening", 501) },
                 Vec::new(),
             ),
             ProblemKind::Restoring => Value::Record(
-                &const { Shape::new(66, "ProblemKind").constant("Restoring", 502) },
+                &const { Shape::new(67, "ProblemKind").constant("Restoring", 502) },
                 Vec::new(),
             ),
             ProblemKind::Receiving => Value::Record(
-                &const { Shape::new(67, "ProblemKind").constant("Receiving", 503) },
+                &const { Shape::new(68, "ProblemKind").constant("Receiving", 503) },
                 Vec::new(),
             ),
             ProblemKind::RestoreDelayed => Value::Record(
-                &const { Shape::new(68, "ProblemKind").constant("RestoreDelayed", 504) },
+                &const { Shape::new(69, "ProblemKind").constant("RestoreDelayed", 504) },
                 Vec::new(),
             ),
             ProblemKind::LostState => Value::Record(
-                &const { Shape::new(69, "ProblemKind").constant("LostState", 505) },
+                &const { Shape::new(70, "ProblemKind").constant("LostState", 505) },
                 Vec::new(),
             ),
             ProblemKind::MachineStuck => Value::Record(
-                &const { Shape::new(70, "ProblemKind").constant("MachineStuck", 506) },
+                &const { Shape::new(71, "ProblemKind").constant("MachineStuck", 506) },
                 Vec::new(),
             ),
             ProblemKind::Lags => Value::Record(
-                &const { Shape::new(71, "ProblemKind").constant("Lags", 507) },
+                &const { Shape::new(72, "ProblemKind").constant("Lags", 507) },
                 Vec::new(),
             ),
             ProblemKind::StateDiffers => Value::Record(
-                &const { Shape::new(72, "ProblemKind").constant("StateDiffers", 508) },
+                &const { Shape::new(73, "ProblemKind").constant("StateDiffers", 508) },
                 Vec::new(),
             ),
             ProblemKind::MachineLingers => Value::Record(
-                &const { Shape::new(73, "ProblemKind").constant("MachineLingers", 509) },
+                &const { Shape::new(74, "ProblemKind").constant("MachineLingers", 509) },
                 Vec::new(),
             ),
             ProblemKind::ClassDiffers => Value::Record(
-                &const { Shape::new(74, "ProblemKind").constant("ClassDiffers", 510) },
+                &const { Shape::new(75, "ProblemKind").constant("ClassDiffers", 510) },
                 Vec::new(),
             ),
             ProblemKind::TimerWaits => Value::Record(
-                &const { Shape::new(75, "ProblemKind").constant("TimerWaits", 511) },
+                &const { Shape::new(76, "ProblemKind").constant("TimerWaits", 511) },
+                Vec::new(),
+            ),
+            ProblemKind::ResultsDiffer => Value::Record(
+                &const { Shape::new(77, "ProblemKind").constant("ResultsDiffer", 512) },
                 Vec::new(),
             ),
             ProblemKind::CatalogStarting => Value::Record(
-                &const { Shape::new(76, "ProblemKind").constant("CatalogStarting", 601) },
+                &const { Shape::new(78, "ProblemKind").constant("CatalogStarting", 601) },
                 Vec::new(),
             ),
             ProblemKind::GroupsLost => Value::Record(
-                &const { Shape::new(77, "ProblemKind").constant("GroupsLost", 602) },
+                &const { Shape::new(79, "ProblemKind").constant("GroupsLost", 602) },
                 Vec::new(),
             ),
             ProblemKind::IdInUse => Value::Record(
-                &const { Shape::new(78, "ProblemKind").constant("IdInUse", 603) },
+                &const { Shape::new(80, "ProblemKind").constant("IdInUse", 603) },
                 Vec::new(),
             ),
             ProblemKind::NotGiven => Value::Record(
-                &const { Shape::new(79, "ProblemKind").constant("NotGiven", 604) },
+                &const { Shape::new(81, "ProblemKind").constant("NotGiven", 604) },
                 Vec::new(),
             ),
             ProblemKind::NotDeleted => Value::Record(
-                &const { Shape::new(80, "ProblemKind").constant("NotDeleted", 605) },
+                &const { Shape::new(82, "ProblemKind").constant("NotDeleted", 605) },
                 Vec::new(),
             ),
             ProblemKind::CatalogFull => Value::Record(
-                &const { Shape::new(81, "ProblemKind").constant("CatalogFull", 606) },
+                &const { Shape::new(83, "ProblemKind").constant("CatalogFull", 606) },
                 Vec::new(),
             ),
             ProblemKind::NoReplica => Value::Record(
-                &const { Shape::new(82, "ProblemKind").constant("NoReplica", 607) },
+                &const { Shape::new(84, "ProblemKind").constant("NoReplica", 607) },
                 Vec::new(),
             ),
             ProblemKind::ZoneHasMajority => Value::Record(
-                &const { Shape::new(83, "ProblemKind").constant("ZoneHasMajority", 608) },
+                &const { Shape::new(85, "ProblemKind").constant("ZoneHasMajority", 608) },
                 Vec::new(),
             ),
             ProblemKind::StoreFull => Value::Record(
-                &const { Shape::new(84, "ProblemKind").constant("StoreFull", 701) },
+                &const { Shape::new(86, "ProblemKind").constant("StoreFull", 701) },
                 Vec::new(),
             ),
             ProblemKind::IdempotencyFull => Value::Record(
-                &const { Shape::new(85, "ProblemKind").constant("IdempotencyFull", 702) },
+                &const { Shape::new(87, "ProblemKind").constant("IdempotencyFull", 702) },
                 Vec::new(),
             ),
             ProblemKind::LocksWithheld => Value::Record(
-                &const { Shape::new(86, "ProblemKind").constant("LocksWithheld", 703) },
+                &const { Shape::new(88, "ProblemKind").constant("LocksWithheld", 703) },
                 Vec::new(),
             ),
         }
@@ -770,11 +778,11 @@ impl From<libraft::Severity> for Value {
         use libraft::Severity;
         match value {
             Severity::Warning => Value::Record(
-                &const { Shape::new(87, "Severity").constant("Warning", 1) },
+                &const { Shape::new(89, "Severity").constant("Warning", 1) },
                 Vec::new(),
             ),
             Severity::Unready => Value::Record(
-                &const { Shape::new(88, "Severity").constant("Unready", 2) },
+                &const { Shape::new(90, "Severity").constant("Unready", 2) },
                 Vec::new(),
             ),
         }
@@ -786,27 +794,27 @@ impl From<libraft::Role> for Value {
         use libraft::Role;
         match value {
             Role::Forming => {
-                Value::Record(&const { Shape::new(89, "Role").constant("Forming", 0) }, Vec::new())
+                Value::Record(&const { Shape::new(91, "Role").constant("Forming", 0) }, Vec::new())
             }
             Role::Follower => {
-                Value::Record(&const { Shape::new(90, "Role").constant("Follower", 1) }, Vec::new())
+                Value::Record(&const { Shape::new(92, "Role").constant("Follower", 1) }, Vec::new())
             }
             Role::PreCandidate => Value::Record(
-                &const { Shape::new(91, "Role").constant("PreCandidate", 2) },
+                &const { Shape::new(93, "Role").constant("PreCandidate", 2) },
                 Vec::new(),
             ),
             Role::Candidate => Value::Record(
-                &const { Shape::new(92, "Role").constant("Candidate", 3) },
+                &const { Shape::new(94, "Role").constant("Candidate", 3) },
                 Vec::new(),
             ),
             Role::Leader => {
-                Value::Record(&const { Shape::new(93, "Role").constant("Leader", 4) }, Vec::new())
+                Value::Record(&const { Shape::new(95, "Role").constant("Leader", 4) }, Vec::new())
             }
             Role::Learner => {
-                Value::Record(&const { Shape::new(94, "Role").constant("Learner", 5) }, Vec::new())
+                Value::Record(&const { Shape::new(96, "Role").constant("Learner", 5) }, Vec::new())
             }
             Role::Stopped => {
-                Value::Record(&const { Shape::new(95, "Role").constant("Stopped", 6) }, Vec::new())
+                Value::Record(&const { Shape::new(97, "Role").constant("Stopped", 6) }, Vec::new())
             }
         }
     }
@@ -817,19 +825,19 @@ impl From<libraft::MemberRole> for Value {
         use libraft::MemberRole;
         match value {
             MemberRole::Voter => Value::Record(
-                &const { Shape::new(96, "MemberRole").constant("Voter", 0) },
+                &const { Shape::new(98, "MemberRole").constant("Voter", 0) },
                 Vec::new(),
             ),
             MemberRole::Learner => Value::Record(
-                &const { Shape::new(97, "MemberRole").constant("Learner", 1) },
+                &const { Shape::new(99, "MemberRole").constant("Learner", 1) },
                 Vec::new(),
             ),
             MemberRole::Outgoing => Value::Record(
-                &const { Shape::new(98, "MemberRole").constant("Outgoing", 2) },
+                &const { Shape::new(100, "MemberRole").constant("Outgoing", 2) },
                 Vec::new(),
             ),
             MemberRole::Witness => Value::Record(
-                &const { Shape::new(99, "MemberRole").constant("Witness", 3) },
+                &const { Shape::new(101, "MemberRole").constant("Witness", 3) },
                 Vec::new(),
             ),
         }
@@ -841,241 +849,241 @@ impl From<libraft::Code> for Value {
         use libraft::Code;
         match value {
             Code::InvalidArgument => Value::Record(
-                &const { Shape::new(100, "Code").constant("InvalidArgument", 101) },
+                &const { Shape::new(102, "Code").constant("InvalidArgument", 101) },
                 Vec::new(),
             ),
             Code::InvalidHandle => Value::Record(
-                &const { Shape::new(101, "Code").constant("InvalidHandle", 102) },
+                &const { Shape::new(103, "Code").constant("InvalidHandle", 102) },
                 Vec::new(),
             ),
             Code::InvalidSize => Value::Record(
-                &const { Shape::new(102, "Code").constant("InvalidSize", 103) },
+                &const { Shape::new(104, "Code").constant("InvalidSize", 103) },
                 Vec::new(),
             ),
             Code::InvalidUtf8 => Value::Record(
-                &const { Shape::new(103, "Code").constant("InvalidUtf8", 104) },
+                &const { Shape::new(105, "Code").constant("InvalidUtf8", 104) },
                 Vec::new(),
             ),
             Code::EmptyProposal => Value::Record(
-                &const { Shape::new(104, "Code").constant("EmptyProposal", 105) },
+                &const { Shape::new(106, "Code").constant("EmptyProposal", 105) },
                 Vec::new(),
             ),
             Code::TooLarge => Value::Record(
-                &const { Shape::new(105, "Code").constant("TooLarge", 106) },
+                &const { Shape::new(107, "Code").constant("TooLarge", 106) },
                 Vec::new(),
             ),
             Code::WouldDeadlock => Value::Record(
-                &const { Shape::new(106, "Code").constant("WouldDeadlock", 107) },
+                &const { Shape::new(108, "Code").constant("WouldDeadlock", 107) },
                 Vec::new(),
             ),
             Code::Forked => Value::Record(
-                &const { Shape::new(107, "Code").constant("Forked", 108) },
+                &const { Shape::new(109, "Code").constant("Forked", 108) },
                 Vec::new(),
             ),
             Code::InsecureAddress => Value::Record(
-                &const { Shape::new(108, "Code").constant("InsecureAddress", 109) },
+                &const { Shape::new(110, "Code").constant("InsecureAddress", 109) },
                 Vec::new(),
             ),
             Code::Unsupported => Value::Record(
-                &const { Shape::new(109, "Code").constant("Unsupported", 110) },
+                &const { Shape::new(111, "Code").constant("Unsupported", 110) },
                 Vec::new(),
             ),
             Code::NotLeader => Value::Record(
-                &const { Shape::new(110, "Code").constant("NotLeader", 201) },
+                &const { Shape::new(112, "Code").constant("NotLeader", 201) },
                 Vec::new(),
             ),
             Code::NoLeader => Value::Record(
-                &const { Shape::new(111, "Code").constant("NoLeader", 202) },
+                &const { Shape::new(113, "Code").constant("NoLeader", 202) },
                 Vec::new(),
             ),
             Code::Busy => {
-                Value::Record(&const { Shape::new(112, "Code").constant("Busy", 203) }, Vec::new())
+                Value::Record(&const { Shape::new(114, "Code").constant("Busy", 203) }, Vec::new())
             }
             Code::Timeout => Value::Record(
-                &const { Shape::new(113, "Code").constant("Timeout", 204) },
+                &const { Shape::new(115, "Code").constant("Timeout", 204) },
                 Vec::new(),
             ),
             Code::Overwritten => Value::Record(
-                &const { Shape::new(114, "Code").constant("Overwritten", 205) },
+                &const { Shape::new(116, "Code").constant("Overwritten", 205) },
                 Vec::new(),
             ),
             Code::OutcomeLost => Value::Record(
-                &const { Shape::new(115, "Code").constant("OutcomeLost", 206) },
+                &const { Shape::new(117, "Code").constant("OutcomeLost", 206) },
                 Vec::new(),
             ),
             Code::Forming => Value::Record(
-                &const { Shape::new(116, "Code").constant("Forming", 207) },
+                &const { Shape::new(118, "Code").constant("Forming", 207) },
                 Vec::new(),
             ),
             Code::TermMismatch => Value::Record(
-                &const { Shape::new(117, "Code").constant("TermMismatch", 208) },
+                &const { Shape::new(119, "Code").constant("TermMismatch", 208) },
                 Vec::new(),
             ),
             Code::GroupNotFound => Value::Record(
-                &const { Shape::new(118, "Code").constant("GroupNotFound", 301) },
+                &const { Shape::new(120, "Code").constant("GroupNotFound", 301) },
                 Vec::new(),
             ),
             Code::GroupExists => Value::Record(
-                &const { Shape::new(119, "Code").constant("GroupExists", 302) },
+                &const { Shape::new(121, "Code").constant("GroupExists", 302) },
                 Vec::new(),
             ),
             Code::MembershipInvalid => Value::Record(
-                &const { Shape::new(120, "Code").constant("MembershipInvalid", 303) },
+                &const { Shape::new(122, "Code").constant("MembershipInvalid", 303) },
                 Vec::new(),
             ),
             Code::MembershipBusy => Value::Record(
-                &const { Shape::new(121, "Code").constant("MembershipBusy", 304) },
+                &const { Shape::new(123, "Code").constant("MembershipBusy", 304) },
                 Vec::new(),
             ),
             Code::UnknownMember => Value::Record(
-                &const { Shape::new(122, "Code").constant("UnknownMember", 305) },
+                &const { Shape::new(124, "Code").constant("UnknownMember", 305) },
                 Vec::new(),
             ),
             Code::InitialMembersConflict => Value::Record(
-                &const { Shape::new(123, "Code").constant("InitialMembersConflict", 306) },
+                &const { Shape::new(125, "Code").constant("InitialMembersConflict", 306) },
                 Vec::new(),
             ),
             Code::Removed => Value::Record(
-                &const { Shape::new(124, "Code").constant("Removed", 307) },
+                &const { Shape::new(126, "Code").constant("Removed", 307) },
                 Vec::new(),
             ),
             Code::BackupsExist => Value::Record(
-                &const { Shape::new(125, "Code").constant("BackupsExist", 308) },
+                &const { Shape::new(127, "Code").constant("BackupsExist", 308) },
                 Vec::new(),
             ),
             Code::Io => {
-                Value::Record(&const { Shape::new(126, "Code").constant("Io", 401) }, Vec::new())
+                Value::Record(&const { Shape::new(128, "Code").constant("Io", 401) }, Vec::new())
             }
             Code::NoSpace => Value::Record(
-                &const { Shape::new(127, "Code").constant("NoSpace", 402) },
+                &const { Shape::new(129, "Code").constant("NoSpace", 402) },
                 Vec::new(),
             ),
             Code::Corrupted => Value::Record(
-                &const { Shape::new(128, "Code").constant("Corrupted", 403) },
+                &const { Shape::new(130, "Code").constant("Corrupted", 403) },
                 Vec::new(),
             ),
             Code::DirectoryInUse => Value::Record(
-                &const { Shape::new(129, "Code").constant("DirectoryInUse", 404) },
+                &const { Shape::new(131, "Code").constant("DirectoryInUse", 404) },
                 Vec::new(),
             ),
             Code::WrongIdentity => Value::Record(
-                &const { Shape::new(130, "Code").constant("WrongIdentity", 405) },
+                &const { Shape::new(132, "Code").constant("WrongIdentity", 405) },
                 Vec::new(),
             ),
             Code::NewerFormat => Value::Record(
-                &const { Shape::new(131, "Code").constant("NewerFormat", 406) },
+                &const { Shape::new(133, "Code").constant("NewerFormat", 406) },
                 Vec::new(),
             ),
             Code::PermissionDenied => Value::Record(
-                &const { Shape::new(132, "Code").constant("PermissionDenied", 407) },
+                &const { Shape::new(134, "Code").constant("PermissionDenied", 407) },
                 Vec::new(),
             ),
             Code::StorageFailed => Value::Record(
-                &const { Shape::new(133, "Code").constant("StorageFailed", 408) },
+                &const { Shape::new(135, "Code").constant("StorageFailed", 408) },
                 Vec::new(),
             ),
             Code::NotFound => Value::Record(
-                &const { Shape::new(134, "Code").constant("NotFound", 409) },
+                &const { Shape::new(136, "Code").constant("NotFound", 409) },
                 Vec::new(),
             ),
             Code::ResourceExhausted => Value::Record(
-                &const { Shape::new(135, "Code").constant("ResourceExhausted", 410) },
+                &const { Shape::new(137, "Code").constant("ResourceExhausted", 410) },
                 Vec::new(),
             ),
             Code::ApplyFailed => Value::Record(
-                &const { Shape::new(136, "Code").constant("ApplyFailed", 501) },
+                &const { Shape::new(138, "Code").constant("ApplyFailed", 501) },
                 Vec::new(),
             ),
             Code::OpenFailed => Value::Record(
-                &const { Shape::new(137, "Code").constant("OpenFailed", 502) },
+                &const { Shape::new(139, "Code").constant("OpenFailed", 502) },
                 Vec::new(),
             ),
             Code::MachineAhead => Value::Record(
-                &const { Shape::new(138, "Code").constant("MachineAhead", 503) },
+                &const { Shape::new(140, "Code").constant("MachineAhead", 503) },
                 Vec::new(),
             ),
             Code::SaveFailed => Value::Record(
-                &const { Shape::new(139, "Code").constant("SaveFailed", 504) },
+                &const { Shape::new(141, "Code").constant("SaveFailed", 504) },
                 Vec::new(),
             ),
             Code::RestoreFailed => Value::Record(
-                &const { Shape::new(140, "Code").constant("RestoreFailed", 505) },
+                &const { Shape::new(142, "Code").constant("RestoreFailed", 505) },
                 Vec::new(),
             ),
             Code::SyncFailed => Value::Record(
-                &const { Shape::new(141, "Code").constant("SyncFailed", 506) },
+                &const { Shape::new(143, "Code").constant("SyncFailed", 506) },
                 Vec::new(),
             ),
             Code::QueryFailed => Value::Record(
-                &const { Shape::new(142, "Code").constant("QueryFailed", 507) },
+                &const { Shape::new(144, "Code").constant("QueryFailed", 507) },
                 Vec::new(),
             ),
             Code::EntryRefused => Value::Record(
-                &const { Shape::new(143, "Code").constant("EntryRefused", 508) },
+                &const { Shape::new(145, "Code").constant("EntryRefused", 508) },
                 Vec::new(),
             ),
             Code::AlreadyApplied => Value::Record(
-                &const { Shape::new(144, "Code").constant("AlreadyApplied", 509) },
+                &const { Shape::new(146, "Code").constant("AlreadyApplied", 509) },
                 Vec::new(),
             ),
             Code::EvaluateFailed => Value::Record(
-                &const { Shape::new(145, "Code").constant("EvaluateFailed", 510) },
+                &const { Shape::new(147, "Code").constant("EvaluateFailed", 510) },
                 Vec::new(),
             ),
             Code::AddressInUse => Value::Record(
-                &const { Shape::new(146, "Code").constant("AddressInUse", 601) },
+                &const { Shape::new(148, "Code").constant("AddressInUse", 601) },
                 Vec::new(),
             ),
             Code::AddressInvalid => Value::Record(
-                &const { Shape::new(147, "Code").constant("AddressInvalid", 602) },
+                &const { Shape::new(149, "Code").constant("AddressInvalid", 602) },
                 Vec::new(),
             ),
             Code::Unreachable => Value::Record(
-                &const { Shape::new(148, "Code").constant("Unreachable", 603) },
+                &const { Shape::new(150, "Code").constant("Unreachable", 603) },
                 Vec::new(),
             ),
             Code::HandshakeRefused => Value::Record(
-                &const { Shape::new(149, "Code").constant("HandshakeRefused", 604) },
+                &const { Shape::new(151, "Code").constant("HandshakeRefused", 604) },
                 Vec::new(),
             ),
             Code::Closed => Value::Record(
-                &const { Shape::new(150, "Code").constant("Closed", 701) },
+                &const { Shape::new(152, "Code").constant("Closed", 701) },
                 Vec::new(),
             ),
             Code::Stopped => Value::Record(
-                &const { Shape::new(151, "Code").constant("Stopped", 702) },
+                &const { Shape::new(153, "Code").constant("Stopped", 702) },
                 Vec::new(),
             ),
             Code::Cancelled => Value::Record(
-                &const { Shape::new(152, "Code").constant("Cancelled", 703) },
+                &const { Shape::new(154, "Code").constant("Cancelled", 703) },
                 Vec::new(),
             ),
             Code::Compacted => Value::Record(
-                &const { Shape::new(153, "Code").constant("Compacted", 801) },
+                &const { Shape::new(155, "Code").constant("Compacted", 801) },
                 Vec::new(),
             ),
             Code::FutureRevision => Value::Record(
-                &const { Shape::new(154, "Code").constant("FutureRevision", 802) },
+                &const { Shape::new(156, "Code").constant("FutureRevision", 802) },
                 Vec::new(),
             ),
             Code::QuotaExceeded => Value::Record(
-                &const { Shape::new(155, "Code").constant("QuotaExceeded", 803) },
+                &const { Shape::new(157, "Code").constant("QuotaExceeded", 803) },
                 Vec::new(),
             ),
             Code::LeaseLost => Value::Record(
-                &const { Shape::new(156, "Code").constant("LeaseLost", 804) },
+                &const { Shape::new(158, "Code").constant("LeaseLost", 804) },
                 Vec::new(),
             ),
             Code::IdempotencyConflict => Value::Record(
-                &const { Shape::new(157, "Code").constant("IdempotencyConflict", 805) },
+                &const { Shape::new(159, "Code").constant("IdempotencyConflict", 805) },
                 Vec::new(),
             ),
             Code::Panicked => Value::Record(
-                &const { Shape::new(158, "Code").constant("Panicked", 901) },
+                &const { Shape::new(160, "Code").constant("Panicked", 901) },
                 Vec::new(),
             ),
             Code::Internal => Value::Record(
-                &const { Shape::new(159, "Code").constant("Internal", 902) },
+                &const { Shape::new(161, "Code").constant("Internal", 902) },
                 Vec::new(),
             ),
         }
@@ -1088,11 +1096,11 @@ impl From<libraft::GroupEvent> for Value {
         match value {
             GroupEvent::Role { role, term } => {
                 const SHAPE: Shape =
-                    Shape::new(160, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
+                    Shape::new(162, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
                 Value::Record(&SHAPE, vec![Value::from(role), Value::Id(term.into())])
             }
             GroupEvent::Leader { node_id, term } => {
-                const SHAPE: Shape = Shape::new(161, "GroupEvent")
+                const SHAPE: Shape = Shape::new(163, "GroupEvent")
                     .variant("Leader", 2)
                     .with_fields(&["node_id", "term"]);
                 Value::Record(
@@ -1105,27 +1113,27 @@ impl From<libraft::GroupEvent> for Value {
             }
             GroupEvent::Membership { index } => {
                 const SHAPE: Shape =
-                    Shape::new(162, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
+                    Shape::new(164, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::SnapshotTaken { index, bytes } => {
-                const SHAPE: Shape = Shape::new(163, "GroupEvent")
+                const SHAPE: Shape = Shape::new(165, "GroupEvent")
                     .variant("SnapshotTaken", 4)
                     .with_fields(&["index", "bytes"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into()), Value::Number(bytes.into())])
             }
             GroupEvent::SnapshotInstalled { index } => {
-                const SHAPE: Shape = Shape::new(164, "GroupEvent")
+                const SHAPE: Shape = Shape::new(166, "GroupEvent")
                     .variant("SnapshotInstalled", 5)
                     .with_fields(&["index"]);
                 Value::Record(&SHAPE, vec![Value::Id(index.into())])
             }
             GroupEvent::Failed => Value::Record(
-                &const { Shape::new(165, "GroupEvent").variant("Failed", 6) },
+                &const { Shape::new(167, "GroupEvent").variant("Failed", 6) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(166, "GroupEvent")
+                const SHAPE: Shape = Shape::new(168, "GroupEvent")
                     .variant("SnapshotSending", 7)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1139,7 +1147,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(167, "GroupEvent")
+                const SHAPE: Shape = Shape::new(169, "GroupEvent")
                     .variant("SnapshotReceiving", 8)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1153,11 +1161,11 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::Warning => Value::Record(
-                &const { Shape::new(168, "GroupEvent").variant("Warning", 9) },
+                &const { Shape::new(170, "GroupEvent").variant("Warning", 9) },
                 Vec::new(),
             ),
             GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes } => {
-                const SHAPE: Shape = Shape::new(169, "GroupEvent")
+                const SHAPE: Shape = Shape::new(171, "GroupEvent")
                     .variant("SnapshotStalled", 10)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
                 Value::Record(
@@ -1171,7 +1179,7 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code } => {
-                const SHAPE: Shape = Shape::new(170, "GroupEvent")
+                const SHAPE: Shape = Shape::new(172, "GroupEvent")
                     .variant("SnapshotInterrupted", 11)
                     .with_fields(&["node_id", "index", "bytes", "total_bytes", "code"]);
                 Value::Record(
@@ -1186,19 +1194,19 @@ impl From<libraft::GroupEvent> for Value {
                 )
             }
             GroupEvent::StateDiffers { node_id, index } => {
-                const SHAPE: Shape = Shape::new(171, "GroupEvent")
+                const SHAPE: Shape = Shape::new(173, "GroupEvent")
                     .variant("StateDiffers", 12)
                     .with_fields(&["node_id", "index"]);
                 Value::Record(&SHAPE, vec![Value::Id(node_id.into()), Value::Id(index.into())])
             }
             GroupEvent::LeaderStart { term } => {
                 const SHAPE: Shape =
-                    Shape::new(172, "GroupEvent").variant("LeaderStart", 13).with_fields(&["term"]);
+                    Shape::new(174, "GroupEvent").variant("LeaderStart", 13).with_fields(&["term"]);
                 Value::Record(&SHAPE, vec![Value::Id(term.into())])
             }
             GroupEvent::LeaderStop { term } => {
                 const SHAPE: Shape =
-                    Shape::new(173, "GroupEvent").variant("LeaderStop", 14).with_fields(&["term"]);
+                    Shape::new(175, "GroupEvent").variant("LeaderStop", 14).with_fields(&["term"]);
                 Value::Record(&SHAPE, vec![Value::Id(term.into())])
             }
         }
@@ -1211,20 +1219,20 @@ impl From<crate::calls::OperationResult> for Value {
         match value {
             OperationResult::Get { page } => {
                 const SHAPE: Shape =
-                    Shape::new(174, "OperationResult").variant("Get", 1).with_fields(&["page"]);
+                    Shape::new(176, "OperationResult").variant("Get", 1).with_fields(&["page"]);
                 Value::Record(&SHAPE, vec![Value::from(page)])
             }
             OperationResult::Put => Value::Record(
-                &const { Shape::new(175, "OperationResult").variant("Put", 2) },
+                &const { Shape::new(177, "OperationResult").variant("Put", 2) },
                 Vec::new(),
             ),
             OperationResult::Delete { count } => {
                 const SHAPE: Shape =
-                    Shape::new(176, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
+                    Shape::new(178, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
                 Value::Record(&SHAPE, vec![Value::Number(count.into())])
             }
             OperationResult::Increment { value } => {
-                const SHAPE: Shape = Shape::new(177, "OperationResult")
+                const SHAPE: Shape = Shape::new(179, "OperationResult")
                     .variant("Increment", 4)
                     .with_fields(&["value"]);
                 Value::Record(&SHAPE, vec![Value::Id(value.into())])
@@ -1238,11 +1246,11 @@ impl From<libraft::store::EventKind> for Value {
         use libraft::store::EventKind;
         match value {
             EventKind::Put => Value::Record(
-                &const { Shape::new(178, "EventKind").constant("Put", 1) },
+                &const { Shape::new(180, "EventKind").constant("Put", 1) },
                 Vec::new(),
             ),
             EventKind::Delete => Value::Record(
-                &const { Shape::new(179, "EventKind").constant("Delete", 2) },
+                &const { Shape::new(181, "EventKind").constant("Delete", 2) },
                 Vec::new(),
             ),
         }
@@ -1254,15 +1262,15 @@ impl From<libraft::Outcome> for Value {
         use libraft::Outcome;
         match value {
             Outcome::Applied => Value::Record(
-                &const { Shape::new(180, "Outcome").constant("Applied", 0) },
+                &const { Shape::new(182, "Outcome").constant("Applied", 0) },
                 Vec::new(),
             ),
             Outcome::Rejected => Value::Record(
-                &const { Shape::new(181, "Outcome").constant("Rejected", 1) },
+                &const { Shape::new(183, "Outcome").constant("Rejected", 1) },
                 Vec::new(),
             ),
             Outcome::Unknown => Value::Record(
-                &const { Shape::new(182, "Outcome").constant("Unknown", 2) },
+                &const { Shape::new(184, "Outcome").constant("Unknown", 2) },
                 Vec::new(),
             ),
         }

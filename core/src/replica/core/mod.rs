@@ -337,6 +337,11 @@ impl<C> Replica<C> {
         self.diagnosis().is_transferring_leadership()
     }
 
+    /// Whether the stop of this replica should wait until a standby has its vote.
+    pub(crate) fn is_handing_over_vote(&self) -> bool {
+        self.diagnosis().is_handing_over_vote()
+    }
+
     /// Whether the state machine has reported its state, and has not failed since.
     pub fn has_open_machine(&self) -> bool {
         self.machine.is_open()
@@ -649,13 +654,17 @@ impl<C> Replica<C> {
 
     fn on_removed(&mut self, removal: Removal) {
         if removal::remove(&mut self.cx, &mut self.phase, &self.members, removal) {
+            self.health.was_removed_unheard = !self.changes.is_paused();
             let error = Removal::error(&self.cx);
-            match self.cx.options.charter {
-                Some(_) => tracing::info!(group = self.cx.group_id(), "{error}"),
-                None => tracing::warn!(group = self.cx.group_id(), "{error}"),
+            if self.cx.options.charter.is_some() || self.health.hands_over_vote {
+                tracing::info!(group = self.cx.group_id(), "{error}");
+            } else {
+                tracing::warn!(group = self.cx.group_id(), "{error}");
             }
             self.fail_calls(&error);
-            self.cx.outbox.emit(GroupEvent::Failed);
+            if !self.health.hands_over_vote {
+                self.cx.outbox.emit(GroupEvent::Failed);
+            }
         }
     }
 

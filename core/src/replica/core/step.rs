@@ -50,7 +50,7 @@ impl<C> Replica<C> {
                     Ok(()) => {
                         let deadline = self.cx.clock.deadline(timeout_ticks);
                         let group = (self.phase.consensus(), self.members.membership());
-                        self.calls.propose(&mut self.cx, group, proposals, deadline, expected_term);
+                        self.calls.propose(&self.cx, group, proposals, deadline, expected_term);
                     }
                     Err(error) => {
                         for (_, call) in proposals {
@@ -198,7 +198,7 @@ impl<C> Replica<C> {
         self.cx.clock.tick(jitter);
         self.expire_calls();
         let removal = self.phase.removal();
-        let has_calls = !self.changes.is_empty();
+        let has_calls = !self.changes.is_empty() || self.health.hands_over_vote;
         if self.diagnosis().roster().is_some_and(|r| removal::is_query_due(&r, removal, has_calls))
         {
             self.with_reports(|cx, _, reports, _| removal::ask_all(cx, reports));
@@ -209,6 +209,10 @@ impl<C> Replica<C> {
             });
         }
         self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
+        // A replica that has just started may have no connections yet.
+        if self.diagnosis().roster().is_some_and(|roster| roster.hears_leader()) {
+            self.machine.results_mut().tick(&mut self.cx, &self.members);
+        }
         self.machine.free_expired_keys();
         self.with_calls(|calls| calls.expire_keys());
         self.with_snapshots(|snapshots| snapshots.tick());
@@ -232,6 +236,7 @@ impl<C> Replica<C> {
         }
         if self.phase.leads() && !self.phase.is_removed() {
             self.with_changes(|changes| changes.serve_witnesses());
+            self.with_changes(|changes| changes.serve_joiners());
         }
         let may_campaign = self.diagnosis().may_campaign();
         let is_removed = self.phase.is_removed();
@@ -401,6 +406,7 @@ impl<C> Replica<C> {
 
     fn on_applied(&mut self, results: Vec<EntryResult>) -> Result<()> {
         if let Some(batch) = self.machine.on_applied(&results)? {
+            self.machine.results_mut().add(&self.cx, &batch.entries, &results);
             self.snapshots.on_applied(&self.cx);
             let state = (&self.machine, self.members.membership());
             self.calls.on_applied(&mut self.cx, batch, results, state);
@@ -631,6 +637,7 @@ impl<C> Replica<C> {
                 | Read { .. }
                 | StateWanted { .. }
                 | StateHash { .. }
+                | ResultHashes(_)
                 | Introduction { .. }
                 | Change(_)
         );
@@ -715,6 +722,9 @@ impl<C> Replica<C> {
                 if answer_wanted {
                     comparisons.send_hash(&mut self.cx, &self.members, from, index, false);
                 }
+            }
+            ResultHashes(hashes) => {
+                self.machine.results_mut().on_hashes(&self.cx, &self.members, from, &hashes);
             }
             Formation { .. } | Refused { .. } | NodeHeartbeat(_) => {}
         }

@@ -119,6 +119,15 @@ impl ConfChange {
         })
     }
 
+    /// The entry which records whether a learner is a standby.
+    pub fn mark_standby(current: &Membership, raft_id: RaftId, is_standby: bool) -> ConfChange {
+        ConfChange::with_same_members(current, |next| {
+            for member in next.members.iter_mut().filter(|it| it.raft_id() == raft_id) {
+                member.is_standby = is_standby;
+            }
+        })
+    }
+
     /// The entry at `own_index` that makes all members skip the entry at `index`.
     pub fn skip(current: &Membership, index: Index, own_index: Index) -> ConfChange {
         ConfChange::with_same_members(current, |next| {
@@ -355,6 +364,7 @@ fn promote(next: &mut Membership, step: &Change) -> Result<()> {
     }
     member.set_role(ConfiguredRole::Voter);
     member.awaits_vote = false;
+    member.is_standby = false;
     Ok(())
 }
 

@@ -112,6 +112,9 @@ pub struct MemberRecord {
     /// It has no state machine: see `members/witness.rs`.
     #[prost(bool, tag = "10")]
     pub is_witness: bool,
+    /// A learner that may get a vote soon: see `members/standby.rs`.
+    #[prost(bool, tag = "11")]
+    pub is_standby: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -336,6 +339,11 @@ impl Membership {
 
     pub fn is_witness(&self, raft_id: RaftId) -> bool {
         self.get(raft_id).is_some_and(|member| member.is_witness)
+    }
+
+    /// Whether a standby is of the kind that may take the vote of this member.
+    pub fn has_standby_for(&self, voter: &MemberRecord) -> bool {
+        self.members.iter().any(|it| it.is_standby && it.is_witness == voter.is_witness)
     }
 
     pub fn is_voter(&self, raft_id: RaftId) -> bool {

@@ -19,6 +19,8 @@ pub struct ReplicaOptions {
     pub charter: Option<Arc<Charter>>,
     /// The group is the catalog itself.
     pub is_catalog: bool,
+    /// The node runs with `join`, and takes a vote if one becomes free.
+    pub is_joiner: bool,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
     pub node: Arc<NodeOptions>,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.

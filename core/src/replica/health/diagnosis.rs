@@ -9,7 +9,9 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::machine::{MachineTracker, released_log};
 use crate::replica::members::removal::Removal;
-use crate::replica::members::{Members, MembershipChanges, ReplicaPhase, Reports, Roster, witness};
+use crate::replica::members::{
+    Members, MembershipChanges, ReplicaPhase, Reports, Roster, standby, witness,
+};
 use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
 use crate::types::ids::{Index, RaftId};
@@ -215,6 +217,7 @@ impl<'a, C> Diagnosis<'a, C> {
             is_idle: false,
             has_lost_snapshot: self.lacks_snapshot(),
             pause: self.snapshots.pause_length(self.cx),
+            wants_vote: standby::wants_vote(self.cx, self.members.membership()),
             witness: self.cx.is_witness().then(|| WitnessReport {
                 compacted_index: self.phase.consensus().map_or(0, |it| it.log().compacted_index()),
                 is_full: outbox.space().is_full(),

@@ -16,6 +16,7 @@ use crate::deliberate::{Bug, is_on};
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::members::Roster;
+use crate::replica::members::removal::Removal;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{NodeId, RaftId, Term};
 use crate::types::message::Completion;
@@ -210,6 +211,22 @@ impl<C> Diagnosis<'_, C> {
         (is_stable && rank::of_successor(&roster, voter) == Some(own)).then_some(voter)
     }
 
+    /// Whether this replica votes, and a standby is there to take that vote.
+    fn can_hand_over(&self) -> bool {
+        let membership = self.members.membership();
+        let own = membership.get(self.cx.raft_id()).filter(|it| it.role() == ConfiguredRole::Voter);
+        own.is_some_and(|own| membership.has_standby_for(own))
+    }
+
+    /// Whether this replica stops, and the group still needs it to give its vote to a standby.
+    pub fn is_handing_over_vote(&self) -> bool {
+        self.health.hands_over_vote
+            && match self.phase.removal() {
+                Some(removal) => *removal != Removal::Confirmed,
+                None => self.members.membership().is_joint() || self.can_hand_over(),
+            }
+    }
+
     /// Whether a caller has asked for this successor.
     pub fn is_requested(&self, successor: RaftId) -> bool {
         let to = self.members.node_of(successor);
@@ -240,6 +257,7 @@ impl<C> HealthHandler<'_, C> {
 
     /// The group is about to stop on this node.
     pub fn on_stopping(&mut self) {
+        self.health.hands_over_vote |= self.phase.is_running() && self.diagnosis().can_hand_over();
         self.health.leader_transfer.is_stopping = true;
         self.health.leader_transfer.end_cooldown();
         self.transfer_if_needed();

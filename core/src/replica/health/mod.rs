@@ -46,6 +46,10 @@ pub struct HealthTracker<C> {
     pauses: SnapshotPauses,
     conflicts: FormationConflicts,
     sleep_tracker: SleepTracker,
+    /// The replica stops, and a standby was there to take its vote.
+    pub hands_over_vote: bool,
+    /// The last removal came without a request to pause, which a member gets if it answers.
+    pub was_removed_unheard: bool,
 }
 
 /// What was observed at the last tick.
@@ -90,6 +94,8 @@ impl<C> HealthTracker<C> {
             sample: HealthSample::default(),
             announced: ReportedHealth::default(),
             leader_transfer: LeaderTransfer::new(),
+            hands_over_vote: false,
+            was_removed_unheard: false,
             failover: None,
             early_campaign: None,
             pauses: SnapshotPauses::default(),

@@ -9,7 +9,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::data::memory::OversizedEntry;
 use crate::replica::data::snapshot::FORMATION_INDEX;
-use crate::replica::members::{ReplicaPhase, Roster, succession};
+use crate::replica::members::{ReplicaPhase, Roster, standby, succession, witness};
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
 use crate::types::problem::{Problem, ProblemKind, Severity};
@@ -17,7 +17,7 @@ use crate::types::report::{Impairment, PauseLength};
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status, with this code unless its cause has one.
-const WARNINGS: [(ProblemKind, Code); 16] = [
+const WARNINGS: [(ProblemKind, Code); 17] = [
     (ProblemKind::FormationRefused, Code::InitialMembersConflict),
     (ProblemKind::NotJoined, Code::InitialMembersConflict),
     (ProblemKind::AwaitsRestore, Code::Forming),
@@ -34,10 +34,11 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
     (ProblemKind::SnapshotNotStored, Code::Io),
     (ProblemKind::SnapshotLost, Code::Corrupted),
     (ProblemKind::SnapshotsFail, Code::SaveFailed),
+    (ProblemKind::ResultsDiffer, Code::Corrupted),
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
-const OTHERS: [ProblemKind; 18] = [
+const OTHERS: [ProblemKind; 19] = [
     ProblemKind::Stopping,
     ProblemKind::NotAdded,
     ProblemKind::Fetching,
@@ -52,6 +53,7 @@ const OTHERS: [ProblemKind; 18] = [
     ProblemKind::ClassDiffers,
     ProblemKind::TimerWaits,
     ProblemKind::Returning,
+    ProblemKind::Joining,
     ProblemKind::ProposalsWait,
     ProblemKind::InactiveSecondGroup,
     ProblemKind::SnapshotRefused,
@@ -97,6 +99,8 @@ pub struct HealthCondition {
     pub is_restoring: bool,
     /// It has learned of its removal, now or before a restart, and has served no read since.
     pub was_removed: bool,
+    /// It was removed by a leader that did not hear it.
+    pub was_removed_unheard: bool,
     /// See [`Diagnosis::can_progress`].
     pub can_progress: bool,
 }
@@ -140,6 +144,7 @@ impl<C> Diagnosis<'_, C> {
             has_lost_state: self.machine.loss().is_some(),
             is_restoring: self.machine.is_restoring() && !self.machine.has_failed(),
             was_removed: self.cx.meta.was_removed,
+            was_removed_unheard: self.phase.is_removed() && self.health.was_removed_unheard,
             can_progress: key.can_progress,
         }
     }
@@ -221,9 +226,9 @@ impl<C> Diagnosis<'_, C> {
 
     /// Why calls wait. The error has the first problem that delays them, and the messages of all.
     pub fn delay(&self, code: Code) -> Error {
-        use ProblemKind::{ProposalsWait, Returning, SnapshotNotStored, StateDiffers};
+        use ProblemKind::{Joining, ProposalsWait, Returning, SnapshotNotStored, StateDiffers};
         let delays = |kind: &ProblemKind| match kind {
-            StateDiffers | ProblemKind::ClassDiffers | Returning | ProposalsWait => false,
+            StateDiffers | ProblemKind::ClassDiffers | Returning | Joining | ProposalsWait => false,
             SnapshotNotStored | ProblemKind::LogUnreadable => true,
             _ => kind.severity() == Severity::Unready,
         };
@@ -288,6 +293,7 @@ impl<C> Diagnosis<'_, C> {
                 is_stuck() && machine.loss().is_none() && machine.restore_delay().is_none()
             }
             ProblemKind::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
+            ProblemKind::ResultsDiffer => machine.results().has_difference(),
             ProblemKind::ClassDiffers => self.class_difference().is_some(),
             ProblemKind::TimerWaits => self.cx.timer_refusal.is_some() && roster.leads(),
             ProblemKind::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
@@ -313,6 +319,11 @@ impl<C> Diagnosis<'_, C> {
                 self.calls.has_overdue_proposals()
                     && roster.hears_leader()
                     && !self.has(ProblemKind::Stalled)
+            }
+            ProblemKind::Joining => {
+                standby::wants_vote(self.cx, roster.membership())
+                    && roster.own_member().is_some_and(|own| !own.is_standby)
+                    && !self.has(ProblemKind::Returning)
             }
             ProblemKind::Returning => {
                 roster.own_member().is_some_and(|own| own.awaits_vote)
@@ -409,6 +420,7 @@ impl<C> Diagnosis<'_, C> {
                 .map(|since| format!("a write has waited for {:.1} s", self.seconds_since(since))),
             ProblemKind::MachineStuck => self.describe_stuck_machine(),
             ProblemKind::StateDiffers => self.machine.comparisons().describe(roster.own_id),
+            ProblemKind::ResultsDiffer => Some(self.machine.results().describe(self.members)),
             ProblemKind::ClassDiffers => self.class_difference().map(String::from),
             ProblemKind::TimerWaits => self.cx.timer_refusal.as_deref().map(String::from),
             ProblemKind::Stalled => Some(self.describe_stall(roster)),
@@ -435,8 +447,8 @@ impl<C> Diagnosis<'_, C> {
         let compacted = roster.consensus.log().compacted_index();
         let entries = roster.consensus.commit_index() - compacted;
         let mebibytes = self.snapshots.log_bytes_after(compacted).div_ceil(1 << 20);
-        let mut full_members = roster.membership().full_members();
-        let away = full_members.find(|it| roster.peers().is_silent(it.identity()));
+        let mut served = witness::served_members(roster.membership());
+        let away = served.find(|it| roster.peers().is_silent(it.identity()));
         let cause = away.map(|it| format!(", and node {} does not answer", it.node_id));
         let cause = cause.unwrap_or_default();
         let detail = format!("it has {entries} entries in up to {mebibytes} MiB{cause}");

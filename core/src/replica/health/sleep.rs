@@ -16,6 +16,7 @@ use crate::machine::alarm::NEVER;
 use crate::replica::data::clock::{Tick, mix};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::replica::data::sleep::{Liveness, NodeState, SleepTerms};
+use crate::replica::members::standby::is_joiner;
 use crate::replica::members::{Reports, Roster, needs_introduction};
 use crate::types::ids::{FEATURE_LEVEL_EFFECTS, Index, NodeId, RaftId, Term};
 use crate::types::message::PeerMessage;
@@ -104,6 +105,7 @@ impl<C> Diagnosis<'_, C> {
             && self.members.is_durable(outbox)
             && self.snapshots.is_idle(self.cx.now())
             && !self.machine.comparisons().is_hashing()
+            && self.machine.results().is_idle(self.cx)
             && health.leader_transfer.is_idle()
             && health.pauses.is_idle()
             && health.sample.short_since.is_none()
@@ -137,8 +139,8 @@ impl<C> Diagnosis<'_, C> {
     ) -> Option<Box<[NodeId]>> {
         let (reports, quorum) = self.reports().zip(self.quorum())?;
         let mut partners = Vec::new();
-        let mut lacks_voter = false;
-        let mut has_standby = false;
+        let mut absent = Vec::new();
+        let mut has_learner = false;
         for member in &reports.membership().members {
             let id = member.raft_id();
             let is_voter = member.role() == ConfiguredRole::Voter;
@@ -146,6 +148,8 @@ impl<C> Diagnosis<'_, C> {
                 continue;
             }
             match nodes(member.node_id).state {
+                // Its mark is yet to be cleared.
+                _ if member.is_standby && !is_joiner(&reports, id) => return None,
                 // This node's earlier incarnation is yet to be removed.
                 _ if member.node_id == self.cx.node_id() => return None,
                 NodeState::Live(incarnation) if incarnation == member.incarnation() => {
@@ -153,18 +157,21 @@ impl<C> Diagnosis<'_, C> {
                     let is_linked = quorum.unlinked_from(id).is_empty();
                     (is_new && is_linked && may_sleep(&reports, member)).then_some(())?;
                     partners.push(member.node_id);
-                    has_standby |= !is_voter;
+                    has_learner |= !is_voter;
                 }
-                NodeState::Absent if !reports.answers(id) => lacks_voter |= is_voter,
+                NodeState::Absent if !reports.answers(id) => absent.push(member),
                 // The node was emptied. Without a catalog, only heartbeats tell it of the group.
                 NodeState::Live(_) if self.cx.options.charter.is_some() && !reports.answers(id) => {
-                    lacks_voter |= is_voter
+                    absent.push(member)
                 }
                 _ => return None,
             }
         }
-        let awaits_standby =
-            lacks_voter && has_standby && self.cx.options.group.standby_after_ms > 0;
+        let replaces_any = has_learner && self.cx.options.group.standby_after_ms > 0;
+        let awaits_standby = absent.iter().any(|member| {
+            member.role() == ConfiguredRole::Voter
+                && (replaces_any || reports.membership().has_standby_for(member))
+        });
         let is_settled =
             quorum.spare_voters(None).is_some() && reports.is_membership_confirmed(None);
         (is_settled && !awaits_standby).then(|| partners.into())

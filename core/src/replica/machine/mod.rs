@@ -11,6 +11,7 @@ mod reading;
 pub mod released_log;
 mod replay;
 mod restore;
+mod results;
 mod search;
 pub mod skipping;
 mod state;
@@ -24,6 +25,7 @@ use self::queue::ApplyQueue;
 use self::reading::{EntryReading, Skips};
 pub(crate) use self::replay::Replay;
 use self::restore::RestoreState;
+use self::results::ResultComparison;
 use self::search::StateSearch;
 pub use self::state::OpenedState;
 use super::consensus::Consensus;
@@ -216,6 +218,14 @@ impl MachineTracker {
 
     pub fn comparisons_mut(&mut self) -> &mut Comparisons {
         &mut self.comparisons
+    }
+
+    pub fn results(&self) -> &ResultComparison {
+        &self.queue.results
+    }
+
+    pub fn results_mut(&mut self) -> &mut ResultComparison {
+        &mut self.queue.results
     }
 
     pub fn on_synced(&mut self, index: Index) {

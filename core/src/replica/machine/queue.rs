@@ -11,6 +11,7 @@ use raft::eraftpb::Entry;
 
 use super::keys::IdempotencyKeys;
 use super::reading::{CallEnd, EntryReading, Skips};
+use super::results::ResultComparison;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::effect::ApplyWork;
 use crate::replica::data::entry::{EntryContent, ProposalId, entry_bytes};
@@ -30,6 +31,8 @@ pub struct SubmittedEntry {
     pub term: Term,
     /// The sequence number of its proposal, if this replica made it in this boot; otherwise 0.
     pub sequence: u64,
+    /// It is a command of feature level 3, whose result the members compare.
+    pub is_compared: bool,
 }
 
 /// What [`ApplyQueue::submit`] has taken.
@@ -84,6 +87,7 @@ pub struct ApplyQueue {
     deferred: Option<(Index, u64)>,
     oversized: Option<OversizedEntry>,
     keys: IdempotencyKeys,
+    pub results: ResultComparison,
 }
 
 impl ApplyQueue {
@@ -92,12 +96,15 @@ impl ApplyQueue {
         let submitted = applied;
         let counted_from = applying;
         let keys = IdempotencyKeys::new(None, applied, 0);
-        ApplyQueue { applied, submitted, applying, counted_from, keys, ..ApplyQueue::default() }
+        let results = ResultComparison::new(applied);
+        let empty = ApplyQueue::default();
+        ApplyQueue { applied, submitted, applying, counted_from, keys, results, ..empty }
     }
 
     /// The state machine is open, and continues after `applied`.
     pub fn begin(&mut self, applied: Index, last_user_index: Index, keys: IdempotencyKeys) {
         self.keys = keys;
+        self.results = ResultComparison::new(applied);
         self.applied = applied;
         self.changed_index = applied;
         self.submitted = applied;
@@ -300,7 +307,9 @@ impl ApplyQueue {
                 _ => {}
             }
             if let Some(applied) = applied {
-                batch.entries.push(SubmittedEntry { index, term, sequence: sequence.unwrap_or(0) });
+                let sequence = sequence.unwrap_or(0);
+                let is_compared = !applied.is_effect && applied.time_ms != 0;
+                batch.entries.push(SubmittedEntry { index, term, sequence, is_compared });
                 visible.push(applied);
             }
         }
@@ -367,6 +376,7 @@ impl ApplyQueue {
         now: Tick,
     ) {
         self.keys = IdempotencyKeys::new(keys, self.submitted, now);
+        self.results = ResultComparison::new(self.submitted);
         self.applied = self.submitted;
         self.changed_index = self.submitted;
         self.last_user_index = last_user_index;

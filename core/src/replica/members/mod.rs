@@ -17,6 +17,7 @@ pub mod recovery;
 pub mod removal;
 mod returning;
 mod roster;
+pub mod standby;
 mod step;
 pub mod succession;
 mod targets;

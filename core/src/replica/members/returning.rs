@@ -1,5 +1,5 @@
 //! Automatic membership changes: for nodes that return with an empty data directory, for the former
-//! voters of a recovered group, for standby learners, and for members' introductions.
+//! voters of a recovered group, and for members' introductions.
 //!
 //! An emptied node has forgotten its votes, so it never continues as the member that it was. The
 //! leader adds it as a new member, a learner. Once that has caught up, it takes the vote of the old
@@ -13,16 +13,15 @@
 
 use super::changes::ChangeHandler;
 use super::roster::Roster;
-use super::witness;
 use crate::deliberate::{Bug, is_on};
 use crate::options::GroupOptions;
 use crate::replica::context::Context;
-use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::{ConfChange, plan};
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::{FEATURE_LEVEL_EFFECTS, RaftId};
 use crate::types::message::{PeerIdentity, PeerMessage};
+use crate::types::report::Impairment;
 
 /// Whether the membership lacks this member's text or version, or could use a newer version.
 pub fn needs_introduction<C>(cx: &Context<C>, roster: &Roster<'_>) -> bool {
@@ -121,17 +120,20 @@ impl<C> ChangeHandler<'_, C> {
         let successions = members.filter_map(|member| self.succession(member));
         for steps in successions
             .chain(self.former_voters_change())
-            .chain(self.standby(since))
+            .chain(self.standby_change(since))
             .collect::<Vec<_>>()
         {
             self.decide(steps);
         }
     }
 
-    /// Whether a step removes or demotes a member that responds. The leader never does that
-    /// automatically: the member may have come back while the change waited.
+    /// Whether a step removes or demotes a member that responds, and is not stopping. The leader
+    /// never does that automatically: the member may have come back while the change waited.
     pub(super) fn removes_live_member(&self, step: &Change) -> bool {
-        let mut named = self.members.membership().of_node(step.node_id);
+        let reports = self.reports();
+        let is_stopping = |id| reports.impairment_of(id) == Some(Impairment::Stopping);
+        let named = self.members.membership().of_node(step.node_id);
+        let mut named = named.filter(|it| !is_stopping(it.raft_id()));
         matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
             && named
                 .any(|m| m.incarnation() == step.incarnation && self.reports().answers(m.raft_id()))
@@ -182,37 +184,6 @@ impl<C> ChangeHandler<'_, C> {
         let steps = vec![promote(witnesses.find(|it| reports.can_take_over(it.raft_id()))?)];
         let is_next = !membership.full_members().any(|it| it.awaits_vote);
         (is_next && plan(membership, &steps).is_ok()).then_some(steps)
-    }
-
-    /// The change with which a learner takes the vote of a member that has been away for too long.
-    fn standby(&self, leads_since: Tick) -> Option<Vec<Change>> {
-        let after_ms = Some(self.cx.options.group.standby_after_ms).filter(|ms| *ms > 0)?;
-        let reports = self.reports();
-        let clock = self.cx.clock;
-        let membership = reports.membership();
-        let grace_ticks = clock.ticks(after_ms).max(clock.elections(1));
-        let away = membership.voters().find(|voter| {
-            let heard_at = reports.peers().heard_at(voter.raft_id()).max(leads_since);
-            voter.raft_id() != reports.own_id && clock.since(heard_at) >= grace_ticks
-        })?;
-        let next = membership.members.iter().find(|member| {
-            !member.is_or_becomes_voter()
-                && (away.is_witness || !witness::is_witness(&reports, member.raft_id()))
-                && reports
-                    .report_of(member.raft_id())
-                    .is_some_and(|report| report.impairment.is_none())
-                && reports.can_take_over(member.raft_id())
-                && membership.of_node(member.node_id).count() == 1
-        })?;
-        tracing::info!(
-            group = self.cx.group_id(),
-            member = next.node_id,
-            "node {}, a learner, takes over the vote of node {}, which is unreachable",
-            next.node_id,
-            away.node_id
-        );
-        let demote = Change::demote(away.node_id).of(away.incarnation());
-        Some(vec![Change::promote(next.node_id).of(next.incarnation()), demote])
     }
 
     /// Gets this member's text and version into the membership, if they are not there yet. Called

@@ -121,6 +121,7 @@ impl<C> ChangeHandler<'_, C> {
                     readiness.check(&self.reports(), &next, &self.failing_recipients)?;
                 }
                 witness::check_full_voters(&self.reports(), &next)?;
+                self.serve_new_voters(&next)?;
                 self.pause_leaving_members(&next)?;
                 entry
             }

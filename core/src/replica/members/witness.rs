@@ -1,7 +1,8 @@
 //! A witness votes and keeps the log, but has no state machine, and no snapshot.
 //!
-//! Its log reaches back to what every full member has, so that it can bring them up to date if it
-//! must lead. The leader lets it drop or skip only such entries, and gives no vote otherwise.
+//! Its log reaches back to what every full voter has, so that it can bring them up to date if it
+//! must lead. The leader lets it drop or skip only such entries, and gives no vote otherwise. So a
+//! learner is first marked as a standby, from which entry on the witness keeps its log for it too.
 //!
 //! A node is a witness because it runs the group as one. It says so in its reports, and the leader
 //! records that in the membership before the witness gets a log or a vote.
@@ -13,13 +14,25 @@ use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, MemberRecord, Membership};
 use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{FEATURE_LEVEL_WITNESSES, Index, RaftId};
+use crate::types::ids::{FEATURE_LEVEL_STANDBYS, FEATURE_LEVEL_WITNESSES, Index, RaftId};
 use crate::types::message::PeerMessage;
 
-/// The last entry that all full members have, and that a witness may therefore drop. A member that
-/// is added later has more than this before it gets a vote: see [`check_full_voters`].
+/// The members for which a witness keeps its log.
+pub fn served_members(membership: &Membership) -> impl Iterator<Item = &MemberRecord> {
+    membership.full_members().filter(|member| is_served(membership, member))
+}
+
+fn is_served(membership: &Membership, member: &MemberRecord) -> bool {
+    has_vote(member)
+        || member.awaits_vote
+        || member.is_standby
+        || membership.feature_level < FEATURE_LEVEL_STANDBYS
+}
+
+/// The last entry that all served members have, and that a witness may therefore drop. A member
+/// that is served later has more than this before it gets a vote: see [`check_full_voters`].
 pub fn released_index(reports: &Reports<'_>) -> Index {
-    let held = reports.membership().full_ids().map(|member| held_index(reports, member));
+    let held = served_members(reports.membership()).map(|it| held_index(reports, it.raft_id()));
     let index = held.min().unwrap_or(0).min(reports.own.configured_index);
     if index < reports.own.configured_index && is_on(Bug::ReleaseWhatOneServerHas) {
         return reports.own.configured_index;
@@ -90,7 +103,7 @@ fn new_voters<'a>(
 }
 
 /// **Errors**: `Busy` unless each witness that gets a vote in `next` has a log that reaches back to
-/// all full members there.
+/// all served members there.
 pub fn check_new_witnesses<C>(
     cx: &Context<C>,
     reports: &Reports<'_>,
@@ -106,7 +119,9 @@ pub fn check_new_witnesses<C>(
         let start = report.map_or(0, |it| it.compacted_index);
         let needed = start.max(earliest_start(reports));
         let stays = |it: &&MemberRecord| {
-            it.role() != ConfiguredRole::Leaving && !is_witness(reports, it.raft_id())
+            it.role() != ConfiguredRole::Leaving
+                && is_served(next, it)
+                && !is_witness(reports, it.raft_id())
         };
         let lags = |it: &&MemberRecord| held_index(reports, it.raft_id()) < needed;
         if let Some(member) = next.members.iter().filter(stays).find(lags) {
@@ -124,7 +139,7 @@ pub fn check_new_witnesses<C>(
 }
 
 /// **Errors**: `Busy` unless the logs of the witnesses in `next` reach back to each full member
-/// that gets a vote there. What was released before that member was added ends before the last
+/// that gets a vote there. What was released before that member was served ends before the last
 /// configuration entry. A member that has never answered may be of either kind, and gets no vote.
 pub fn check_full_voters(reports: &Reports<'_>, next: &Membership) -> Result<()> {
     // A witness takes no entries until the membership says what it is.
@@ -152,6 +167,23 @@ pub fn check_full_voters(reports: &Reports<'_>, next: &Membership) -> Result<()>
 }
 
 impl<C> ChangeHandler<'_, C> {
+    /// Marks the learners that get a vote beside a witness in `next` as standbys.
+    ///
+    /// **Errors**: `Busy` until all are.
+    pub(super) fn serve_new_voters(&mut self, next: &Membership) -> Result<()> {
+        let membership = self.members.membership();
+        let is_due = |it: &&MemberRecord| next.is_voter(it.raft_id()) && !is_served(membership, it);
+        let has_witness = next.members.iter().any(|it| it.is_witness && has_vote(it));
+        let Some(learner) = membership.full_members().find(is_due) else { return Ok(()) };
+        if !has_witness || is_on(Bug::PromoteWhomNoWitnessServes) {
+            return Ok(());
+        }
+        let entry = ConfChange::mark_standby(membership, learner.raft_id(), true);
+        self.consensus.propose_configuration(&entry);
+        let message = format!("the witness does not keep its log for node {} yet", learner.node_id);
+        Err(Error::rejected(Code::Busy, message))
+    }
+
     /// Records the witnesses in the membership, and lets the logs begin that this leader cannot
     /// continue. Called at every tick.
     pub fn serve_witnesses(&mut self) {
@@ -180,7 +212,7 @@ impl<C> ChangeHandler<'_, C> {
         let membership = self.members.membership();
         let reports = self.reports();
         let index = if has_vote(witness) {
-            let known = membership.full_members().map(|it| known_index(&reports, it));
+            let known = served_members(membership).map(|it| known_index(&reports, it));
             known.min().unwrap_or(0).max(FORMATION_INDEX)
         } else if self.consensus.has_pending_configuration()
             || !self.consensus.has_committed_in_term()

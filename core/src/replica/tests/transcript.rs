@@ -174,6 +174,7 @@ fn message_text(envelope: &Envelope) -> String {
         PeerMessage::NodeHeartbeat(_) => unreachable!("no replica sends one"),
         PeerMessage::Change(message) => format!("{message:?}"),
         PeerMessage::LogStart { index, .. } => format!("LogStart after {index}"),
+        PeerMessage::ResultHashes(it) => format!("ResultHashes through {}", it.through),
         PeerMessage::NoState => "NoState".to_string(),
         PeerMessage::Introduction { text, machine_version } => {
             format!("Introduction {text:?}, version {machine_version}")

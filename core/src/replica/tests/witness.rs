@@ -123,21 +123,65 @@ fn a_witness_that_was_away_for_long_serves_with_one_server() {
 }
 
 #[test]
-fn a_witness_skips_nothing_that_a_full_member_lacks() {
+fn a_witness_skips_nothing_that_a_full_voter_lacks() {
     let five = [1, 2, 3, 4, 5];
-    let mut of_five = world_of((1..=4).map(|id| server(id, &five)).chain([witness(5, &five)]));
-    let listed = [1, 2, 5];
-    let mut with_learner =
-        world_of([server(1, &listed), server(2, &listed), witness(5, &listed), server(4, &[])]);
-    change(&mut with_learner, &[1, 2, 4, 5], vec![learner(4)]).unwrap();
-    for (world, others) in [(&mut of_five, &[1, 2, 3][..]), (&mut with_learner, &[1, 2])] {
-        write(world, others, 50);
-        world.run(&[&[others, &[5]].concat()], 100);
-        assert!(world.status(5).first_index <= world.status(4).last_index + 1);
-        assert!(problems(world, 5).contains(&ProblemKind::Lags));
-        world.run(&[&[others, &[4, 5]].concat()], 100);
-        assert_eq!(world.status(5).last_index, world.status(1).last_index);
+    let mut world = world_of((1..=4).map(|id| server(id, &five)).chain([witness(5, &five)]));
+    write(&mut world, &[1, 2, 3], 50);
+    world.run(&[&[1, 2, 3, 5]], 100);
+    assert!(world.status(5).first_index <= world.status(4).last_index + 1);
+    assert!(problems(&world, 5).contains(&ProblemKind::Lags));
+    world.run(&[&five], 100);
+    assert_eq!(world.status(5).last_index, world.status(1).last_index);
+}
+
+/// Node 4 is a learner.
+fn with_learner() -> World {
+    let mut world = formed();
+    world.add(server(4, &[])).unwrap();
+    change(&mut world, &[1, 2, 3, 4], vec![learner(4)]).unwrap();
+    world
+}
+
+#[test]
+fn a_learner_that_is_down_keeps_a_witness_neither_from_compacting_nor_from_serving() {
+    let mut world = with_learner();
+    write(&mut world, ALL, 50);
+    assert_eq!((problems(&world, 3), world.node(3).log.lock().unwrap().entries.len()), (vec![], 0));
+    world.crash(3);
+    write(&mut world, &[1, 2], 50);
+    world.crash(2);
+    world.crash(1);
+    world.restart(1).unwrap();
+    world.restart(3).unwrap();
+    assert!(world.status(1).first_index > world.status(3).last_index + 1);
+    assert!(world.serves(&[3, 1]));
+}
+
+#[test]
+fn a_witness_drops_nothing_that_a_learner_lacks_whose_promotion_may_be_committed() {
+    for ticks in 0..4 {
+        let mut world = with_learner();
+        world.propose(1, "a");
+        world.run(&[ALL], ticks);
+        world.change(1, vec![Change::promote(4).forced(), Change::remove(2).forced()]);
+        world.run(&[ALL], 100);
+        let reaches_back = world.status(3).first_index <= world.status(4).last_index + 1;
+        assert!(reaches_back || roles(&world, 1).contains(&(4, MemberRole::Learner)), "{ticks}");
     }
+    let mut world = with_learner();
+    change(&mut world, &[1, 2, 3, 4], vec![Change::promote(4), Change::remove(2)]).unwrap();
+    write(&mut world, &[1, 3], 20);
+    world.crash(1);
+    assert!(world.serves(&[3, 4]));
+}
+
+#[test]
+fn a_learner_whose_promotion_has_failed_holds_a_witness_back_no_longer() {
+    let mut world = with_learner();
+    world.change(1, vec![Change::promote(4).forced()]);
+    world.run(&[ALL], 150);
+    write(&mut world, ALL, 20);
+    assert_eq!((problems(&world, 3), world.node(3).log.lock().unwrap().entries.len()), (vec![], 0));
 }
 
 /// An earlier leader may have checked its log, and then appended the entry that gives it a vote.
@@ -206,7 +250,8 @@ fn not_even_force_gives_a_vote_while_the_log_of_a_witness_does_not_reach_back() 
     change(&mut world, ALL, vec![learner(5)]).unwrap();
     let refusal = change(&mut world, ALL, vec![Change::promote(4).forced()]).unwrap_err();
     assert!(refusal.contains("node 4 lacks the log"), "{refusal}");
-    let refusal = change(&mut world, &[1, 2, 3, 5], vec![voter(5).forced()]).unwrap_err();
+    let steps = vec![Change::promote(4).forced(), voter(5).forced()];
+    let refusal = change(&mut world, &[1, 2, 3, 5], steps).unwrap_err();
     assert!(refusal.contains("cannot reach back to that of node 4"), "{refusal}");
     change(&mut world, &[1, 2, 3, 4, 5], vec![Change::promote(4), Change::promote(5)]).unwrap();
 }

@@ -290,6 +290,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
         machine_kind: MachineKind::InMemory,
         evaluates_from: None,
         is_built_in: false,
+        is_joiner: false,
         initial_state: None,
         first_sequence: 1,
         unix_seconds: 1_700_000_000,

@@ -214,6 +214,7 @@ impl GroupHandle {
             backup_keys: Mutex::new(
                 BackupKey::parse_list(&options.backup_key).unwrap_or_default().into(),
             ),
+            is_joining: AtomicBool::new(!options.join.is_empty()),
             options: Arc::new(options),
             charter: None,
             is_private: false,
@@ -221,7 +222,6 @@ impl GroupHandle {
             alarm: Alarm::new(),
             call_identity: None,
             out_of_service: AtomicBool::new(false),
-            is_joining: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),
             query_count: AtomicUsize::new(0),
@@ -556,6 +556,10 @@ impl GroupHandle {
 
     pub(crate) fn was_removed(&self) -> bool {
         self.published().condition.as_ref().is_some_and(|condition| condition.was_removed)
+    }
+
+    pub(crate) fn was_removed_unheard(&self) -> bool {
+        self.published().condition.as_ref().is_some_and(|it| it.was_removed_unheard)
     }
 
     pub(crate) fn is_restoring(&self) -> bool {

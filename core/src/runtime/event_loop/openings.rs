@@ -2,6 +2,7 @@
 //! that cannot be read at present is tried again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
@@ -58,6 +59,7 @@ impl Openings {
         let is_witness = group.witness;
         let machine_kind = if is_witness { MachineKind::InMemory } else { hosted.queue().kind };
         ReplicaOptions {
+            is_joiner: group.join_voters > 0 && hosted.handle().is_joining.load(Ordering::Relaxed),
             group,
             log_bytes_max,
             charter: hosted.handle().charter.clone(),

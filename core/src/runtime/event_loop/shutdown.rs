@@ -1,5 +1,5 @@
-//! Before a group stops, it transfers its leadership, so that it needs no election, and finishes
-//! the writes of other processes. Both get a bounded time.
+//! Before a group stops, it transfers its leadership, so that it needs no election, finishes the
+//! writes of other processes, and gives its vote to a standby. All get a bounded time.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::os::lock::{Condvar, Mutex};
 use crate::replica::ReplicaEvent;
 use crate::runtime::calls::GroupKey;
 
-/// The writes get this many election timeouts more than a transfer, which may delay them.
+/// The writes and the vote get this many election timeouts more than a transfer, which delays them.
 const WRITE_ELECTIONS: u64 = 2;
 
 #[derive(Default)]
@@ -46,7 +46,7 @@ impl Shutdown {
         if let Some(hosted) = groups.get(key) {
             hosted.handle().remote_writes.refuse_more();
         }
-        let begun = is_transferring_leadership(groups, key) || has_remote_writes(groups, key);
+        let begun = is_transferring_leadership(groups, key) || is_needed(groups, key);
         if begun {
             self.transferring.push((key, groups.ticks().count() + election_ticks));
         }
@@ -65,9 +65,8 @@ impl Shutdown {
         self.transferring.retain(|&(key, until)| {
             let now = groups.ticks().count();
             let transfers = is_transferring_leadership(groups, key) && now < until;
-            let writes =
-                has_remote_writes(groups, key) && now < until + WRITE_ELECTIONS * election_ticks;
-            let goes_on = (transfers || writes) && !has_failed;
+            let serves = is_needed(groups, key) && now < until + WRITE_ELECTIONS * election_ticks;
+            let goes_on = (transfers || serves) && !has_failed;
             if !goes_on && !self.begun {
                 ended.push(key);
             }
@@ -91,8 +90,9 @@ fn is_transferring_leadership(groups: &Groups, key: GroupKey) -> bool {
     groups.replica(key).is_some_and(|replica| replica.is_transferring_leadership())
 }
 
-fn has_remote_writes(groups: &Groups, key: GroupKey) -> bool {
+fn is_needed(groups: &Groups, key: GroupKey) -> bool {
     groups.get(key).is_some_and(|hosted| hosted.handle().remote_writes.are_pending())
+        || groups.replica(key).is_some_and(|replica| replica.is_handing_over_vote())
 }
 
 /// A countdown latch: opens once all added tasks have finished.

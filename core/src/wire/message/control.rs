@@ -10,9 +10,9 @@ use serde::de::DeserializeOwned;
 use crate::options::{MEMBER_TEXT_BYTES_MAX, ZONE_BYTES_MAX};
 use crate::types::error::Code;
 use crate::types::ids::{ADDRESS_BYTES_MAX, RaftId, Uuid};
-use crate::types::message::NodeHeartbeat;
 use crate::types::message::{
-    BACKUP_NAME_BYTES_MAX, BootstrapChoice, ChangeMessage, DIGEST_BUCKETS, PeerMessage,
+    BACKUP_NAME_BYTES_MAX, BootstrapChoice, ChangeMessage, DIGEST_BUCKETS, NodeHeartbeat,
+    PeerMessage, ResultHashes,
 };
 use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::bytes::in_range;
@@ -43,6 +43,7 @@ const BODY_WAKE_UP: u8 = 17;
 const BODY_TIMEOUT_NOW: u8 = 18;
 const BODY_CHANGE: u8 = 19;
 const BODY_LOG_START: u8 = 20;
+const BODY_RESULT_HASHES: u8 = 21;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct WireRaft {
@@ -84,6 +85,7 @@ pub fn kind(body: &PeerMessage) -> u8 {
         PeerMessage::LogStart { .. } => BODY_LOG_START,
         PeerMessage::NoState => BODY_NO_STATE,
         PeerMessage::StateHash { .. } => BODY_STATE_HASH,
+        PeerMessage::ResultHashes(_) => BODY_RESULT_HASHES,
         PeerMessage::Introduction { .. } => BODY_INTRODUCTION,
         PeerMessage::Change(_) => BODY_CHANGE,
         PeerMessage::NodeHeartbeat(_) => BODY_NODE_HEARTBEAT,
@@ -112,6 +114,7 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
         PeerMessage::Change(message) => postcard::to_vec(message).map_or(0, |it| it.len()),
         PeerMessage::LogStart { membership, .. } => 4 * FIELD + membership.len(),
         PeerMessage::NodeHeartbeat(it) => 7 * FIELD + 5 * DIGEST_BUCKETS + it.zone.len(),
+        PeerMessage::ResultHashes(it) => 4 * FIELD + 5 * it.hashes.len(),
         _ => 5 * FIELD,
     }
 }
@@ -124,11 +127,11 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
         }
         PeerMessage::HeartbeatResponse { term, read_context, report } => {
             put(&(term, read_context, report), out)?;
-            put_added(&report.witness, out)
+            put_added_to_report(report, out)
         }
         PeerMessage::WakeUp { term, report } => {
             put(&(term, report), out)?;
-            put_added(&report.witness, out)
+            put_added_to_report(report, out)
         }
         PeerMessage::TimeoutNow { term, is_requested } => put(&(term, is_requested), out),
         PeerMessage::ProposeRefused { boot, sequences, code } => {
@@ -147,6 +150,7 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
             put(&(term, index, log_term, membership), out)
         }
         PeerMessage::NoState => Ok(()),
+        PeerMessage::ResultHashes(hashes) => put(hashes, out),
         PeerMessage::Change(_) if bytes_max(body) > CONTROL_BYTES_MAX => {
             Err(WireError::new("a change with too many steps"))
         }
@@ -196,6 +200,13 @@ where
         return Ok(());
     }
     put(field, out)
+}
+
+fn put_added_to_report(report: &MemberReport, out: &mut Vec<u8>) -> Result<(), WireError> {
+    if report.wants_vote {
+        return put(&(report.witness, true), out);
+    }
+    put_added(&report.witness, out)
 }
 
 pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
@@ -258,6 +269,11 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
         BODY_STATE_HASH => {
             let (index, hash, answer_wanted) = parse(&bytes)?;
             Ok(PeerMessage::StateHash { index: in_range(index)?, hash, answer_wanted })
+        }
+        BODY_RESULT_HASHES => {
+            let hashes: Box<ResultHashes> = parse(&bytes)?;
+            in_range(hashes.since.max(hashes.through))?;
+            Ok(PeerMessage::ResultHashes(hashes))
         }
         BODY_NODE_HEARTBEAT => {
             let (heartbeat, added) = split(&bytes)?;
@@ -332,7 +348,9 @@ fn of_leader(report: Box<LeaderReport>) -> Result<Box<LeaderReport>, WireError> 
 }
 
 fn of_member(mut report: Box<MemberReport>, added: &[u8]) -> Result<Box<MemberReport>, WireError> {
-    report.witness = parse_added(added)?;
+    let (witness, added) = if added.is_empty() { (None, added) } else { split(added)? };
+    report.witness = witness;
+    report.wants_vote = parse_added(added)?;
     in_range(report.witness.unwrap_or_default().compacted_index)?;
     let indexes = [report.applied_index, report.failed_index, report.configured_index];
     check_report(&indexes, &report.unreachable)?;

@@ -98,6 +98,7 @@ fn random_report(random: &mut Random) -> Box<MemberReport> {
         machine_version: random.next(),
         witness: (random.below(2) == 0)
             .then(|| WitnessReport { compacted_index: random.number(), is_full: true }),
+        wants_vote: random.below(2) == 0,
         ..MemberReport::default()
     })
 }
@@ -106,7 +107,13 @@ fn random_envelope(random: &mut Random) -> Envelope {
     let boot = random.next();
     let sequence = random.next();
     let code = Code::ALL[random.below(Code::ALL.len() as u64) as usize];
-    let mut body = match random.below(20) {
+    let mut body = match random.below(21) {
+        20 => PeerMessage::ResultHashes(Box::new(crate::types::message::ResultHashes {
+            start: boot,
+            since: random.number(),
+            through: random.number(),
+            hashes: (0..random.below(9)).map(|_| random.next() as u32).collect(),
+        })),
         19 => PeerMessage::LogStart {
             term: random.number(),
             index: random.number(),

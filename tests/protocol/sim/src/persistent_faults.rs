@@ -174,13 +174,9 @@ impl World {
             faults.faulty.iter().any(|(_, fault)| fault.loses_state()) && self.random.once_in(3);
         for group in 0..self.groups.len() {
             let voters = self.voters(group);
-            // A witness that falls behind waits for a faulty learner, or for any of five voters.
-            let members =
-                self.member_nodes(self.groups[group].options.group_id).unwrap_or_default();
-            let holds_back = |node: usize| {
-                faults.fault(node).is_some() && (voters.len() > 4 || !voters.contains(&node))
-            };
-            let may_strand = members.iter().any(|node| holds_back(node.index));
+            // A witness that falls behind waits for any of five voters.
+            let may_strand =
+                voters.len() > 4 && voters.iter().any(|it| faults.fault(*it).is_some());
             if may_strand && voters.iter().any(|voter| self.nodes[*voter].is_witness) {
                 continue;
             }

@@ -116,7 +116,8 @@ pub struct Plan {
     /// Since when the group has been unable to make progress by itself.
     pub stuck_since: Option<Time>,
     /// Voters of a formation whose node was emptied, and must vote again.
-    pub returning: BTreeSet<(Uuid, NodeId)>,
+    /// Each has the number of voters that the group had with it.
+    pub returning: BTreeSet<(Uuid, NodeId, usize)>,
 }
 
 /// Creates a world and runs it to the end, or until the judge finds a violation.

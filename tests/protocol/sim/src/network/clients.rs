@@ -31,11 +31,14 @@ impl NodeRun {
     /// A client in this process that is given the first `count` nodes, and a host that is silent.
     pub fn router(&self, beside: &Node, count: usize) -> libraft::Result<Router> {
         let (given, network) = self.way_to_nodes(count);
-        Router::beside(beside, Endpoints::new(given, "")?, network)
+        Router::beside(beside, Endpoints::new(given, "")?, network())
     }
 
     /// The addresses of such a client, and its network.
-    pub fn way_to_nodes(&self, count: usize) -> (Vec<String>, Box<dyn Network>) {
+    pub fn way_to_nodes(
+        &self,
+        count: usize,
+    ) -> (Vec<String>, impl Fn() -> Box<dyn Network> + use<>) {
         let mut core = self.hub.core();
         let hosts = core.random.sample((0..count).map(Some).chain([None]).collect(), usize::MAX);
         let address = |host: &Option<usize>| match host {
@@ -51,9 +54,12 @@ impl NodeRun {
         core.counters.count(counter);
         drop(core);
         let is_behind_balancer = given == [BALANCER.to_string()];
-        let network =
-            ClientNetwork { run: self.clone(), hosts, is_behind_balancer, turns: 0.into() };
-        (given, Box::new(network))
+        let run = self.clone();
+        let network = move || -> Box<dyn Network> {
+            let hosts = hosts.clone();
+            Box::new(ClientNetwork { run: run.clone(), hosts, is_behind_balancer, turns: 0.into() })
+        };
+        (given, network)
     }
 }
 

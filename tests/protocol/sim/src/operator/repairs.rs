@@ -133,12 +133,12 @@ impl World {
             .filter(move |m| self.is_gone(formation, RaftId::new(m.raft_id), place_of(m)))
     }
 
-    /// A witness that cannot catch up while a member is gone, which needs a learner or five voters.
+    /// A witness that cannot catch up while one of five voters is gone.
     fn stranded_witness(&self, group: usize) -> Option<usize> {
         self.is_healed().then_some(())?;
         let led = self.led(group)?;
         let voters = led.members.iter().filter(|it| it.role != MemberRole::Learner).count();
-        self.gone(&led).find(|gone| voters > 4 || !votes(gone))?;
+        self.gone(&led).find(|gone| voters > 4 && votes(gone))?;
         let witnesses = led.members.iter().filter(|it| it.role == MemberRole::Witness);
         let mut present = witnesses.filter(|it| self.gone(&led).all(|gone| gone != *it));
         let behind = present.find(|it| it.match_index + 1 < led.status.first_index.max(2))?;
@@ -182,7 +182,8 @@ impl World {
             // for another reason.
             let is_settled = led.status.commit_index == led.status.last_index;
             let voters = self.gone(led).filter(|m| votes(m) && is_settled);
-            let voters: Vec<_> = voters.map(|gone| (led.status.formation, gone.node_id)).collect();
+            let count = led.members.iter().filter(|it| votes(it)).count();
+            let voters = Vec::from_iter(voters.map(|it| (led.status.formation, it.node_id, count)));
             self.groups[group].returning.extend(voters);
         }
     }
@@ -236,8 +237,12 @@ impl World {
         }
         let has_vote = |id| led.members.iter().any(|m| m.node_id == id && votes(m));
         let mut returning = self.groups[group].returning.iter();
-        let (_, node_id) =
-            returning.find(|(of, id)| *of == led.status.formation && !has_vote(*id))?;
+        // A joiner may have taken the vote instead.
+        let voters = led.members.iter().filter(|it| votes(it)).count();
+        let is_taken = |count| self.groups[group].join_voters.is_some() && voters >= count;
+        let (_, node_id, _) = returning.find(|(of, id, count)| {
+            *of == led.status.formation && !has_vote(*id) && !is_taken(*count)
+        })?;
         Some(format!("does not give the emptied node {node_id} its vote again"))
     }
 }

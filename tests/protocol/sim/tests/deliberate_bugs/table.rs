@@ -650,6 +650,13 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(
+        Bug::PromoteWhomNoWitnessServes,
+        &[core(
+            "replica::tests::witness",
+            "a_witness_drops_nothing_that_a_learner_lacks_whose_promotion_may_be_committed",
+        )],
+    ),
+    row(
         Bug::KeepTheLogOfAFailedMachine,
         &[
             core(

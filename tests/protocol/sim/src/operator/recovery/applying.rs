@@ -176,7 +176,8 @@ impl World {
         if !may_change && !group.options.refuse_emptied_nodes && group.options.standby_after_ms == 0
         {
             let voters = succession.members.iter().filter(|member| member.is_voter);
-            group.returning.extend(voters.map(|member| (formation, member.site.node_id)));
+            let count = voters.clone().count();
+            group.returning.extend(voters.map(|member| (formation, member.site.node_id, count)));
         }
         let is_rebuilt = self.is_catalog(group_id);
         self.hub.observe(move |see| see(&Observation::Recovered { place, held, is_rebuilt }));

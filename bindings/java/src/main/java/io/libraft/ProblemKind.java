@@ -84,6 +84,8 @@ public enum ProblemKind {
     INACTIVE_SECOND_GROUP(316),
     /** This node has asked to join the group, so far in vain. */
     JOIN_FAILS(317),
+    /** This node has joined, but the group cannot lose a voter to it yet. */
+    JOINING(318),
     /** The group has no leader that this node knows. */
     NO_LEADER(401),
     /** The leader commits nothing. */
@@ -118,6 +120,8 @@ public enum ProblemKind {
     CLASS_DIFFERS(510),
     /** The leader's class cannot run a timer of a replicated object. */
     TIMER_WAITS(511),
+    /** {@code apply} has returned other results here than on another member. */
+    RESULTS_DIFFER(512),
     /** The catalog has not started the groups of this node yet. */
     CATALOG_STARTING(601),
     /** The catalog has lost groups, and no node runs them. */
