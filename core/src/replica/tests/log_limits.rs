@@ -152,6 +152,34 @@ fn a_clock_that_was_set_back_does_not_postpone_a_snapshot() {
     assert_eq!(world.node(1).store.len(), 1);
 }
 
+#[test]
+fn the_default_limit_waits_for_a_log_as_large_as_the_snapshot_unless_the_disk_is_short() {
+    let mut world = World::default();
+    let snapshot_log_bytes = GroupOptions::default().snapshot_log_bytes;
+    let options = options_with(1, &[1], |group| group.snapshot_log_bytes = snapshot_log_bytes);
+    world.add(ReplicaOptions { log_bytes_max: 10_000, ..options }).unwrap();
+    world.quiesce();
+    let set_snapshot_bytes = |world: &mut World, bytes| {
+        world.node_mut(1).replica.as_mut().unwrap().set_snapshot_bytes(bytes);
+    };
+    // The second is limited by the node's budget.
+    for (snapshot_bytes, entries) in [(16_000, 16), (40_000, 30)] {
+        set_snapshot_bytes(&mut world, snapshot_bytes);
+        let before = world.node(1).store.len();
+        write(&mut world, entries - 2, 1_000);
+        assert_eq!(world.node(1).store.len(), before);
+        write(&mut world, 2, 1_000);
+        assert_eq!(world.node(1).store.len(), before + 1);
+    }
+    set_snapshot_bytes(&mut world, 40_000);
+    write(&mut world, 12, 1_000);
+    let before = world.node(1).store.len();
+    let admission = LogAdmission::Admitted;
+    world.step(1, ReplicaEvent::Space { admission, of_refused: admission, is_low: true });
+    world.quiesce();
+    assert_eq!(world.node(1).store.len(), before + 1);
+}
+
 fn fail_snapshot(world: &mut World) {
     let work = world.node_mut(1).work.pop_front();
     assert!(matches!(work, Some(MachineWork::TakeSnapshot { .. })));
