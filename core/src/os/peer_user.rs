@@ -29,8 +29,8 @@ impl PeerUsers {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    pub fn of(&mut self, _remote: SocketAddr) -> PeerUser {
-        PeerUser::Unknown
+    pub fn of(&mut self, _remote: SocketAddr) -> io::Result<PeerUser> {
+        Ok(PeerUser::Unknown)
     }
 }
 
@@ -75,9 +75,12 @@ mod linux {
         }
 
         /// Never blocks.
-        pub fn of(&mut self, remote: SocketAddr) -> PeerUser {
-            let Ok(Some(owner)) = self.owner(remote) else { return PeerUser::Absent };
-            self.classify(owner, rustix::process::geteuid().as_raw())
+        pub fn of(&mut self, remote: SocketAddr) -> io::Result<PeerUser> {
+            match self.owner(remote) {
+                Ok(Some(owner)) => Ok(self.classify(owner, rustix::process::geteuid().as_raw())),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+                _ => Ok(PeerUser::Absent),
+            }
         }
 
         fn classify(&self, owner: u32, own: u32) -> PeerUser {
@@ -92,9 +95,14 @@ mod linux {
 
         /// The owner of the socket at `address`; `None` unless it is connected to the listener.
         fn owner(&mut self, address: SocketAddr) -> io::Result<Option<u32>> {
-            self.kernel.send(&request(address, self.listener))?;
             // A `nlmsghdr` of 16 bytes, and an `inet_diag_msg` or a negative error number.
             let mut answer = [0; 88];
+            // The answer to a question whose read has failed must not pass for this one's.
+            match self.kernel.read(&mut answer) {
+                Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+                _ => {}
+            }
+            self.kernel.send(&request(address, self.listener))?;
             let length = self.kernel.read(&mut answer)?;
             if length < answer.len() || (&answer[4..]).get_u16_ne() != SOCK_DIAG_BY_FAMILY {
                 return Err(io::Error::from_raw_os_error(-(&answer[16..]).get_i32_ne()));
@@ -146,11 +154,17 @@ mod linux {
                 let client = TcpStream::connect(users.listener).unwrap();
                 let (mut accepted, remote) = listener.accept().unwrap();
                 let own = rustix::process::geteuid().as_raw();
+                let unread = request(users.listener, users.listener);
+                users.kernel.send(&unread).unwrap();
                 assert_eq!(users.owner(remote).unwrap(), Some(own));
                 drop(client);
                 assert_eq!(accepted.read(&mut [0]).unwrap(), 0);
-                assert_eq!(users.of(remote), PeerUser::Absent);
-                assert_eq!(users.of(users.listener), PeerUser::Absent, "a listener is no peer");
+                assert_eq!(users.of(remote).unwrap(), PeerUser::Absent);
+                assert_eq!(
+                    users.of(users.listener).unwrap(),
+                    PeerUser::Absent,
+                    "a listener is no peer"
+                );
             }
         }
 

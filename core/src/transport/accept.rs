@@ -142,7 +142,9 @@ impl Transport {
             return Ok(());
         }
         let node = self.options.identity.node_id;
-        let user = self.sockets.peer_user(remote);
+        let user = self.sockets.peer_user(remote).map_err(|error| {
+            Refuse::new(Code::Busy, format!("node {node} cannot ask who connects for now: {error}"))
+        })?;
         let who = match user {
             PeerUser::Trusted => return Ok(()),
             PeerUser::Unknown => {

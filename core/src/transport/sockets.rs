@@ -53,8 +53,8 @@ pub trait Sockets: Send {
         false
     }
     /// Who owns the other end of the connection that was accepted from `remote`.
-    fn peer_user(&mut self, _remote: SocketAddr) -> PeerUser {
-        PeerUser::Trusted
+    fn peer_user(&mut self, _remote: SocketAddr) -> io::Result<PeerUser> {
+        Ok(PeerUser::Trusted)
     }
 }
 

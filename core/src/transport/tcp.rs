@@ -230,8 +230,8 @@ impl Sockets for TcpSockets {
         self.resolver.next()
     }
 
-    fn peer_user(&mut self, remote: SocketAddr) -> PeerUser {
-        self.users.as_mut().map_or(PeerUser::Unknown, |users| users.of(remote))
+    fn peer_user(&mut self, remote: SocketAddr) -> io::Result<PeerUser> {
+        self.users.as_mut().map_or(Ok(PeerUser::Unknown), |users| users.of(remote))
     }
 }
 

@@ -8,7 +8,8 @@ use crate::os::peer_user::PeerUser;
 use crate::wire::handshake::{HANDSHAKE_BYTES_MAX, decode_answer};
 use crate::wire::{FrameReader, Refuse, Welcome};
 
-struct SocketsOfUser(TcpSockets, PeerUser);
+/// Without a user, the question fails.
+struct SocketsOfUser(TcpSockets, Option<PeerUser>);
 
 impl Sockets for SocketsOfUser {
     fn wait(&mut self, timeout: Duration) {
@@ -35,20 +36,20 @@ impl Sockets for SocketsOfUser {
         self.0.next_resolved()
     }
 
-    fn peer_user(&mut self, _: SocketAddr) -> PeerUser {
-        self.1
+    fn peer_user(&mut self, _: SocketAddr) -> io::Result<PeerUser> {
+        self.1.ok_or(io::ErrorKind::OutOfMemory.into())
     }
 }
 
 /// Node 1, to which every connection comes from `user`.
-fn node_for(user: PeerUser, change: impl FnOnce(&mut TransportOptions)) -> Node {
+fn node_for(user: impl Into<Option<PeerUser>>, change: impl FnOnce(&mut TransportOptions)) -> Node {
     let mut node = Node::with(1, change);
     let options = &mut node.transport.options;
     options.clients_max = 1;
     options.handshake_timeout_ms = TIMEOUT.as_millis() as u64;
     let (sockets, _) = TcpSockets::bind(options).unwrap();
     node.local_address = sockets.local_address();
-    node.transport.sockets = Box::new(SocketsOfUser(sockets, user));
+    node.transport.sockets = Box::new(SocketsOfUser(sockets, user.into()));
     node
 }
 
@@ -93,6 +94,14 @@ fn another_user_is_refused_as_a_client_and_as_a_peer_and_learns_what_to_do() {
 }
 
 #[test]
+fn a_question_that_fails_admits_nobody_and_may_be_repeated() {
+    let mut node = node_for(None, |_| {});
+    for hello in hellos() {
+        assert_eq!(answer_to(&mut node, &hello).unwrap_err().code, Code::Busy);
+    }
+}
+
+#[test]
 fn everybody_gets_in_with_insecure_transport_or_where_the_system_cannot_tell() {
     let insecure = node_for(PeerUser::Other(1001), |options| options.insecure_transport = true);
     for mut node in [insecure, node_for(PeerUser::Unknown, |_| {})] {
@@ -108,6 +117,6 @@ fn a_node_on_linux_asks_the_kernel() {
     let mut node = Node::new(1);
     let stream = TcpStream::connect(node.local_address).unwrap();
     let sockets = &mut node.transport.sockets;
-    assert_eq!(sockets.peer_user(stream.local_addr().unwrap()), PeerUser::Trusted);
-    assert_eq!(sockets.peer_user(node.local_address), PeerUser::Absent);
+    assert_eq!(sockets.peer_user(stream.local_addr().unwrap()).unwrap(), PeerUser::Trusted);
+    assert_eq!(sockets.peer_user(node.local_address).unwrap(), PeerUser::Absent);
 }
