@@ -1189,7 +1189,8 @@ typedef struct libraft_initial_member {
 //   full voters. A member that has joined its group must be emptied before it changes this option.
 //   By default 0.
 // - `join_voters`: With `join`, the node becomes a voter if the group has fewer than this many.
-//   Otherwise it stays a learner. By default 3; from 0 to 64.
+//   Otherwise it is a learner, until it takes the vote of a voter that stops or stays silent,
+//   which is then removed. With 0, it never takes a vote. By default 3; from 0 to 64.
 // - `evaluate_timeout_ms`: Experimental: how long one call of `evaluate` may take. After that, its
 //   requests fail with LIBRAFT_ERR_EVALUATE_FAILED, and the leader hands over. By default 5 s;
 //   from 1 ms to 1 day.
@@ -1508,8 +1509,8 @@ typedef struct libraft_credentials {
 //   memory of the state machines does not count. By default 2 GiB; from 1 MiB to 1,024 TiB.
 // - `clients_max`: How many remote clients may be connected to this node's port at a time. With 0,
 //   the node serves none. Each client takes a file descriptor, and may connect to every node.
-//   Without `cluster_key` or `certificate`, every client is an admin. By default 0; from 0 to
-//   65,536.
+//   Without `cluster_key` or `certificate`, every client that gets in is an admin. By default 0;
+//   from 0 to 65,536.
 // - `snapshot_compression`: Compresses the snapshots that this node stores or sends, with
 //   Zstandard. Every node reads both forms, so you may change this at any start, node by node.
 //   What is already stored stays as it is. Backups are compressed without it. By default 0.

@@ -78,9 +78,10 @@ export interface NodeOptions {
    */
   freeBytesMin?: number | undefined;
   /**
-   * Allows the node to listen on an address that is not loopback without `clusterKey` or
-   * `certificate`. Then connections are neither encrypted nor authenticated: anyone who can reach
-   * the port can read and change the data. By default false.
+   * Without `clusterKey` or `certificate`, a node listens only on loopback, and on Linux admits
+   * only its own user and root. This option lifts both limits. Connections are then neither
+   * encrypted nor authenticated: anyone who can reach the port can read and change the data. By
+   * default false.
    */
   insecureTransport?: boolean | undefined;
   /**
@@ -150,7 +151,7 @@ export interface NodeOptions {
   /**
    * How many remote clients may be connected to this node's port at a time. With 0, the node serves
    * none. Each client takes a file descriptor, and may connect to every node. Without `clusterKey`
-   * or `certificate`, every client is an admin. By default 0; from 0 to 65,536.
+   * or `certificate`, every client that gets in is an admin. By default 0; from 0 to 65,536.
    */
   clientsMax?: number | undefined;
   /**
@@ -429,8 +430,9 @@ export interface GroupOptions {
    */
   join?: readonly string[] | undefined;
   /**
-   * With `join`, the node becomes a voter if the group has fewer than this many. Otherwise it stays
-   * a learner. By default 3; from 0 to 64.
+   * With `join`, the node becomes a voter if the group has fewer than this many. Otherwise it is a
+   * learner, until it takes the vote of a voter that stops or stays silent, which is then removed.
+   * With 0, it never takes a vote. By default 3; from 0 to 64.
    */
   joinVoters?: number | undefined;
   /**

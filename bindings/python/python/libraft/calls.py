@@ -104,10 +104,10 @@ class Node(idioms.NodeIdioms):
                 space runs out, proposals fail with Code.NO_SPACE. With the default segments, a
                 value below 40 MiB counts as 40 MiB. The log also allocates a reserve of about 60
                 MiB, and the disk must have at least 256 MiB. By default 64 MiB.
-            insecure_transport: Allows the node to listen on an address that is not loopback without
-                `cluster_key` or `certificate`. Then connections are neither encrypted nor
-                authenticated: anyone who can reach the port can read and change the data. By
-                default False.
+            insecure_transport: Without `cluster_key` or `certificate`, a node listens only on
+                loopback, and on Linux admits only its own user and root. This option lifts both
+                limits. Connections are then neither encrypted nor authenticated: anyone who can
+                reach the port can read and change the data. By default False.
             snapshot_storage: The storage for snapshots, instead of `snapshot_directory`: a path,
                 s3://bucket/prefix, or a storage that you implement. Nodes may share a storage,
                 since each uses its own object names.
@@ -148,8 +148,8 @@ class Node(idioms.NodeIdioms):
                 to 1,024 TiB.
             clients_max: How many remote clients may be connected to this node's port at a time.
                 With 0, the node serves none. Each client takes a file descriptor, and may connect
-                to every node. Without `cluster_key` or `certificate`, every client is an admin. By
-                default 0; from 0 to 65,536.
+                to every node. Without `cluster_key` or `certificate`, every client that gets in is
+                an admin. By default 0; from 0 to 65,536.
             snapshot_compression: Compresses the snapshots that this node stores or sends, with
                 Zstandard. Every node reads both forms, so you may change this at any start, node by
                 node. What is already stored stays as it is. Backups are compressed without it. By
@@ -371,7 +371,9 @@ class Node(idioms.NodeIdioms):
                 when the group starts on it, it asks them to add it, as an admin client. It does so
                 even if it was removed. It never forms a group in this way.
             join_voters: With `join`, the node becomes a voter if the group has fewer than this
-                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+                many. Otherwise it is a learner, until it takes the vote of a voter that stops or
+                stays silent, which is then removed. With 0, it never takes a vote. By default 3;
+                from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
             evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
@@ -595,7 +597,9 @@ class Node(idioms.NodeIdioms):
                 when the group starts on it, it asks them to add it, as an admin client. It does so
                 even if it was removed. It never forms a group in this way.
             join_voters: With `join`, the node becomes a voter if the group has fewer than this
-                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+                many. Otherwise it is a learner, until it takes the vote of a voter that stops or
+                stays silent, which is then removed. With 0, it never takes a vote. By default 3;
+                from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
             evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
@@ -815,7 +819,9 @@ class Node(idioms.NodeIdioms):
                 when the group starts on it, it asks them to add it, as an admin client. It does so
                 even if it was removed. It never forms a group in this way.
             join_voters: With `join`, the node becomes a voter if the group has fewer than this
-                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+                many. Otherwise it is a learner, until it takes the vote of a voter that stops or
+                stays silent, which is then removed. With 0, it never takes a vote. By default 3;
+                from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
             evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,
@@ -1038,7 +1044,9 @@ class Node(idioms.NodeIdioms):
                 when the group starts on it, it asks them to add it, as an admin client. It does so
                 even if it was removed. It never forms a group in this way.
             join_voters: With `join`, the node becomes a voter if the group has fewer than this
-                many. Otherwise it stays a learner. By default 3; from 0 to 64.
+                many. Otherwise it is a learner, until it takes the vote of a voter that stops or
+                stays silent, which is then removed. With 0, it never takes a vote. By default 3;
+                from 0 to 64.
             join_key: The client key for `join`, with the role admin, or the path of a file that has
                 it. By default, one is derived from `cluster_key`.
             evaluate_timeout_ms: Experimental: how long one call of `evaluate` may take. After that,

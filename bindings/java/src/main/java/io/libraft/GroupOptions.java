@@ -501,7 +501,8 @@ public final class GroupOptions extends Options {
 
     /**
      * With {@code join}, the node becomes a voter if the group has fewer than this many.
-     * Otherwise it stays a learner.
+     * Otherwise it is a learner, until it takes the vote of a voter that stops or stays silent,
+     * which is then removed. With 0, it never takes a vote.
      *
      * @param joinVoters By default 3; from 0 to 64.
      * @return this

@@ -152,9 +152,10 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * Allows the node to listen on an address that is not loopback without {@code clusterKey}
-     * or {@code certificate}. Then connections are neither encrypted nor authenticated: anyone
-     * who can reach the port can read and change the data.
+     * Without {@code clusterKey} or {@code certificate}, a node listens only on loopback, and
+     * on Linux admits only its own user and root. This option lifts both limits. Connections
+     * are then neither encrypted nor authenticated: anyone who can reach the port can read and
+     * change the data.
      *
      * @param insecureTransport By default false.
      * @return this
@@ -331,7 +332,7 @@ public final class NodeOptions extends Options {
     /**
      * How many remote clients may be connected to this node's port at a time. With 0, the node
      * serves none. Each client takes a file descriptor, and may connect to every node. Without
-     * {@code clusterKey} or {@code certificate}, every client is an admin.
+     * {@code clusterKey} or {@code certificate}, every client that gets in is an admin.
      *
      * @param clientsMax By default 0; from 0 to 65,536.
      * @return this
