@@ -109,7 +109,6 @@ fn a_start_loses_nothing_wherever_it_runs_out_of_space() {
             let generations = fs::read_dir(&sled).unwrap().map(|entry| entry.unwrap().path());
             fs::read(generations.max().unwrap().join("db")).unwrap()
         };
-        let mut refusals = 0;
         let copy_bytes = database().len();
         // Each small file that a start writes takes a block.
         let extras = (0..12).chain((4..15).map(|power| 1 << power)).map(|blocks| blocks * 4096);
@@ -122,12 +121,13 @@ fn a_start_loses_nothing_wherever_it_runs_out_of_space() {
             let before = database();
             let started = Node::open(node_options(&directory)).and_then(|it| it.close().wait());
             disk.clear();
-            let Err(error) = started else { continue };
+            let Err(error) = started else {
+                assert!(free_bytes > copy_bytes, "sled was opened without room for its copy");
+                continue;
+            };
             assert_eq!(error.code, Code::NoSpace, "with {free_bytes} bytes: {error}");
             assert!(database() == before, "with {free_bytes} bytes, sled was changed: {error}");
-            refusals += 1;
         }
-        assert!(refusals >= 3, "sled was opened without room for its copy");
         assert_eq!(count(&directory, 1, 1, 1), sum + 1);
     });
 }
