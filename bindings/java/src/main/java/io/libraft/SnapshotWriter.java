@@ -70,7 +70,7 @@ public final class SnapshotWriter extends OutputStream {
     }
 
     /**
-     * Whether the snapshot was cancelled, because the group has stopped or the node is closing. A
+     * Whether the snapshot was cancelled: by a restore, or because the group or the node stops. A
      * long-running {@code saveSnapshot} should poll this and return early. The stream also fails
      * once it is cancelled.
      *
