@@ -2,18 +2,25 @@
 //! interface.
 
 pub use crate::address::S3_SCHEME;
-pub use crate::api::canceller::CallLimits;
-pub use crate::api::control::{self, CallKind, ControlClient, Endpoints, Router};
 pub use crate::api::join::Join;
-pub use crate::api::scheduler::{Completer, Scheduler, SleepFuture};
+pub use crate::client::{
+    Attempts, CallKind, ControlClient, Endpoints, RetryBackoff, RetryScope, Router,
+};
 pub use crate::diagnostics::printable;
 pub use crate::machine::folder;
 pub use crate::os::{fork, lock, process_local, stream, thread_exit};
 pub use crate::store::waiting::Latch;
+pub use crate::task::canceller::CallLimits;
+pub use crate::task::scheduler::{Completer, Scheduler, SleepFuture};
 pub use crate::types::{cancellation, chain, error, ids, message, report, secret, storage};
 
 // A private module cannot be re-exported, so each gets a public one with its public items.
 
+pub mod control {
+    pub use crate::client::{ControlClient, ControlSession, Endpoints, Network};
+    pub use crate::control::messages::*;
+    pub use crate::runtime::ClientFitness;
+}
 #[cfg(feature = "deliberate-bugs")]
 pub mod deliberate {
     pub use crate::deliberate::*;

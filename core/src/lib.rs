@@ -22,6 +22,8 @@ mod address;
 mod api;
 pub mod backup;
 pub mod catalog;
+mod client;
+mod control;
 mod deliberate;
 mod diagnostics;
 mod directory;
@@ -40,21 +42,19 @@ mod security;
 mod snapshot;
 pub mod stopped;
 pub mod store;
+mod task;
 mod transport;
 mod types;
 mod wire;
 
 pub use address::open_storage;
-pub use api::canceller::Canceller;
-pub use api::client::Client;
 pub use api::events::{EventStream, Events};
 pub use api::group::Group;
 pub use api::node::{Node, Registration};
-pub use api::pending::{InFlight, Pending, PendingFuture};
-pub use api::query_watch::QueryWatch;
 pub use backup::Backup;
 pub use bytes::Bytes;
 pub use catalog::Catalog;
+pub use client::{Client, QueryWatch};
 pub use diagnostics::logging;
 pub use diagnostics::metrics::Metric;
 pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMachine};
@@ -65,6 +65,8 @@ pub use security::{
 };
 pub use snapshot::DirectoryStorage;
 pub use store::Store;
+pub use task::canceller::Canceller;
+pub use task::pending::{InFlight, Pending, PendingFuture};
 pub use types::cancellation::Cancellation;
 pub use types::change::{Change, ChangeKind};
 pub use types::checkpoint_store::CheckpointStore;
@@ -82,6 +84,6 @@ pub use types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Rol
 pub use types::storage::{OBJECT_BYTES_MAX, Storage};
 
 // The store takes these from here, like the public items, so that it compiles as another crate.
-use api::canceller::CallLimits;
-use api::control::{CallKind, ControlClient, Endpoints, Router};
-use api::scheduler::{Completer, Scheduler, SleepFuture};
+use client::{Attempts, CallKind, ControlClient, Endpoints, RetryBackoff, RetryScope, Router};
+use task::canceller::CallLimits;
+use task::scheduler::{Completer, Scheduler, SleepFuture};

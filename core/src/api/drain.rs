@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::pending::Pending;
-use super::scheduler::Scheduler;
 use crate::runtime::{GroupHandle, LoopCommand, NodeHandle};
+use crate::task::pending::Pending;
+use crate::task::scheduler::Scheduler;
 use crate::types::error::{Code, Error};
 use crate::types::status::MemberRole;
 

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::canceller::CallLimits;
-use super::control::ProposalRequest;
 use super::events::Events;
-use super::pending::{Pending, WaitMode};
-use super::scheduler::Scheduler;
 use crate::backup::Backup;
+use crate::control::messages::ProposalRequest;
 use crate::options::address::check_dialable;
 use crate::replica::{ChangeRequest, ReplicaEvent};
 use crate::runtime::{
     BatchCompletion, Call, Callback, GroupHandle, LoopCommand, NodeHandle, PendingQuery, Timers,
 };
+use crate::task::canceller::CallLimits;
+use crate::task::pending::CallTarget;
+use crate::task::pending::{Pending, WaitMode};
+use crate::task::scheduler::Scheduler;
 use crate::types::change::Change;
 use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};
@@ -51,6 +52,39 @@ impl std::fmt::Debug for Group {
 impl PartialEq for Group {
     fn eq(&self, other: &Group) -> bool {
         Arc::ptr_eq(&self.handle, &other.handle)
+    }
+}
+
+impl CallTarget<Completion> for Group {
+    fn start(
+        &self,
+        data: Option<&[u8]>,
+        _: &[usize],
+        limits: CallLimits,
+        callback: Callback,
+    ) -> Result<()> {
+        limits.set_delivery_timers(self.timers());
+        if let Some(data) = data {
+            return self.submit_proposal(data, limits.timeout, None, None, callback);
+        }
+        self.check_not_witness()?;
+        self.submit_read(limits.timeout, callback)
+    }
+}
+
+impl CallTarget<Vec<Result<Completion>>> for Group {
+    fn start(
+        &self,
+        data: Option<&[u8]>,
+        offsets: &[usize],
+        limits: CallLimits,
+        callback: Callback<Vec<Result<Completion>>>,
+    ) -> Result<()> {
+        limits.set_delivery_timers(self.timers());
+        let data = data.unwrap_or_default();
+        check_offsets(data, offsets)?;
+        let entries = offsets.windows(2).map(|bounds| &data[bounds[0]..bounds[1]]);
+        self.submit_batch(entries, limits.timeout, callback)
     }
 }
 
@@ -116,9 +150,7 @@ impl Group {
     /// `Timeout` and `OutcomeLost`, check the outcome: if it is unknown, the entry may have been
     /// applied.
     pub fn propose<'a>(&'a self, data: &'a (impl AsRef<[u8]> + ?Sized)) -> Pending<'a, Completion> {
-        Pending::inline(self, data.as_ref(), &[], |group, data, _, timeout, callback| {
-            group.submit_proposal(data, timeout, None, None, callback)
-        })
+        Pending::inline(self, Some(data.as_ref()), &[])
     }
 
     /// Like [`Group::propose`], with options.
@@ -188,22 +220,14 @@ impl Group {
         data: &'a [u8],
         offsets: &'a [usize],
     ) -> Pending<'a, Vec<Result<Completion>>> {
-        Pending::inline(self, data, offsets, |group, data, offsets, timeout, callback| {
-            check_offsets(data, offsets)?;
-            let entries = offsets.windows(2).map(|bounds| &data[bounds[0]..bounds[1]]);
-            group.submit_batch(entries, timeout, callback)
-        })
+        Pending::inline(self, Some(data), offsets)
     }
 
     /// Makes a read of the application's own state linearizable. Completes once this replica has
     /// applied every entry that was committed before the call: read the state after that. The
     /// completion has the index up to which the replica has applied the log.
     pub fn read_index(&self) -> Pending<'_, Completion> {
-        let read = Pending::inline(self, &[], &[], |group, _, _, timeout, callback| {
-            group.check_not_witness()?;
-            group.submit_read(timeout, callback)
-        });
-        read.without_effect()
+        Pending::inline(self, None, &[]).without_effect()
     }
 
     /// A read, after which `query` goes to the state machine. The query has reserved its room.

@@ -9,14 +9,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::client::Client;
-use super::control::{Endpoints, GroupCall, GroupDetails, Network, Router, first};
 use super::group::Group;
 use super::node::{Node, Registration};
-use super::scheduler::{self, FOREVER, Scheduler};
+use crate::client::{Client, Endpoints, Network};
+use crate::control::messages::{GroupCall, GroupDetails};
 use crate::options::GroupOptions;
 use crate::os::lock::Mutex;
 use crate::security::{Credentials, generate_client_key};
+use crate::task::first;
+use crate::task::scheduler::{self, FOREVER, Scheduler};
 use crate::types::change::Change;
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
@@ -114,8 +115,7 @@ impl Join {
         while group.handle().is_starting() {
             self.scheduler.sleep(self.tick()).await?;
         }
-        let client =
-            Client::new(Router::beside(&self.node, self.endpoints.clone(), network)?, None);
+        let client = Client::new(self.node.router(self.endpoints.clone(), network)?, None);
         let mut is_added = false;
         let mut tries_beside_member = 0;
         let report = |failure: Option<String>| {
@@ -147,7 +147,7 @@ impl Join {
     /// Returns whether that was the last.
     async fn take_step(&self, group: &Group, client: &Client, is_added: &mut bool) -> Result<bool> {
         let group_id = group.group_id();
-        let router = &client.state().router;
+        let router = client.router();
         let timeout = Duration::from_millis(group.options().proposal_timeout_ms);
         let GroupDetails { status, members, .. } =
             router.view(group_id, router.end_after(timeout)).await?;

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::api::client::Client;
-use crate::api::control::{self, Tcp};
 use crate::api::drain::drain;
 use crate::api::group::Group;
 use crate::api::join::Join;
-use crate::api::pending::{Pending, WaitMode};
-use crate::api::scheduler::Scheduler;
+use crate::api::server;
+use crate::client::{Client, Endpoints, Network, Router, Tcp};
 use crate::diagnostics::metrics::Metric;
 use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::socket::OwnedSocket;
 use crate::runtime::{HealthReport, LoopCommand, NodeHandle, ProgramHandler, SteppedNode};
 use crate::security::{BackupKey, Credentials};
+use crate::task::pending::{Pending, WaitMode};
+use crate::task::scheduler::Scheduler;
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
@@ -63,7 +63,7 @@ impl Node {
         let weak = Arc::downgrade(&handle);
         handle.control().serve_with(Box::new(move |stream, admitted| {
             if let Some(node) = weak.upgrade() {
-                control::serve(node, stream, admitted);
+                server::serve(node, stream, admitted);
             }
         }));
         Node { inner: Arc::new(NodeOwner { handle, closes_it: true }) }
@@ -95,9 +95,9 @@ impl Node {
     #[doc(hidden)]
     pub fn answer(
         &self,
-        request: control::ControlRequest,
-    ) -> Pending<'static, control::ControlAnswer> {
-        control::answer_locally(self.inner.handle.clone(), request)
+        request: crate::control::messages::ControlRequest,
+    ) -> Pending<'static, crate::control::messages::ControlAnswer> {
+        server::answer_locally(self.inner.handle.clone(), request)
     }
 
     /// Starts a group on this node, or resumes the group stored in the data directory. Returns at
@@ -156,10 +156,16 @@ impl Node {
     ///
     /// **Errors**: `ResourceExhausted`, `Closed`, `Forked`.
     pub fn client(&self) -> Result<Client> {
-        Ok(Client::new(
-            control::Router::of_node(self.scheduler()?, self.inner.handle.clone()),
-            None,
-        ))
+        let own = server::own_node(self.inner.handle.clone());
+        Ok(Client::new(Router::of_node(self.scheduler()?, own), None))
+    }
+
+    internal! {
+        /// A client of any cluster, which shares the threads of this node.
+        fn router(&self, endpoints: Endpoints, network: Box<dyn Network>) -> Result<Router> {
+            let poller = self.inner.handle.control().poller().clone();
+            Ok(Router::beside(self.scheduler()?, (network, poller), endpoints))
+        }
     }
 
     /// Moves the leadership of all groups to other nodes, and keeps it away until [`Node::undrain`]

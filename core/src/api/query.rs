@@ -9,12 +9,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_channel::oneshot;
 
-use super::control::{expire, first, shortly_before};
 use super::group::Group;
-use super::pending::Pending;
-use super::query_watch::{QuerySource, QueryWatch};
-use super::scheduler::FOREVER;
+use crate::client::{QueryWatch, RetryScope, shortly_before};
 use crate::runtime::PendingQuery;
+use crate::task::pending::Pending;
+use crate::task::scheduler::FOREVER;
+use crate::task::{expire, first};
 use crate::types::error::{Code, Error, Result};
 use crate::types::query::{QueryAnswer, QueryPosition};
 
@@ -47,7 +47,13 @@ impl Group {
 
     /// The answers to a query: the current one, and then each that differs from the last.
     pub fn watch(&self, data: impl AsRef<[u8]>) -> QueryWatch {
-        QueryWatch::new(QuerySource::Group(self.clone()), data.as_ref())
+        let group = self.clone();
+        let data = Bytes::copy_from_slice(data.as_ref());
+        QueryWatch::new(self.scheduler(), RetryScope::Shortages, move |after| {
+            let group = group.clone();
+            let data = data.clone();
+            async move { group.run_query(data, after, Duration::MAX).await }
+        })
     }
 
     fn submit_query(
@@ -65,7 +71,7 @@ impl Group {
         call.without_effect()
     }
 
-    pub(super) async fn run_query(
+    async fn run_query(
         &self,
         data: Bytes,
         after: Option<QueryPosition>,

@@ -12,7 +12,7 @@ use super::machine::{AppliedCatalog, entry_of, outcome_of};
 use super::planner::{Availability, PlacementPlanner, Zones};
 use super::state::{CatalogCommand, GroupRecord};
 use super::transit::{ReplicasInTransit, TRANSIT_LENGTH_MAX};
-use crate::api::control::Surveyor;
+use crate::api::server::Surveyor;
 use crate::os::lock::Mutex;
 use crate::runtime::{HealthReport, NodeHandle};
 use crate::store::waiting::{Deadline, Latch, detach, unless};

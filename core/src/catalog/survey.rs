@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::agent::{Agent, TaskKind};
 use super::state::{CatalogCommand, GroupRecord};
-use crate::api::control::HeldId;
+use crate::control::messages::HeldId;
 use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{join_all, unless};

@@ -268,8 +268,6 @@ bugs! {
     ReadWithoutAQuorum,
 
     // Clients.
-    /// A client repeats a proposal although its outcome is unknown.
-    RepeatAProposalThatMayBeApplied,
     /// A late attempt of a call counts as new, although the group may have forgotten its key.
     ApplyARetryWhoseKeyHasExpired,
     /// A state on disk continues with its stored idempotency keys, without those of later entries.

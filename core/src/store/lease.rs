@@ -14,14 +14,14 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 
-use super::client::{RetryBackoff, StoreClient, closed, renewal_timed_out};
+use super::client::{StoreClient, closed, renewal_timed_out};
 use super::request::{WriteKind, content};
 use super::state::lease_ended;
 use super::waiting::{Deadline, Latch, detach, unless};
 use super::{Command, LeaseId, Response, Store, without_effect};
 use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
-use crate::{Code, Error, Pending, Result};
+use crate::{Code, Error, Pending, Result, RetryBackoff};
 
 /// A holder looks at the clock at least this often, since timers stand still during a suspension.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -128,7 +128,7 @@ impl Lease {
     ) -> Result<Lease> {
         let ttl_ms = ttl.as_millis().try_into().unwrap_or(u64::MAX);
         let ttl = Duration::from_millis(ttl_ms);
-        let mut pauses = RetryBackoff::new(&client.scheduler);
+        let mut pauses = RetryBackoff::default();
         loop {
             // A lease that is granted twice has no keys, and expires.
             let grant = Command::Grant { ttl_ms, is_lock };
@@ -150,7 +150,7 @@ impl Lease {
                 detach(&client.scheduler, holder.clone().keep(renewal));
                 return Ok(Lease { holder, _store: store });
             }
-            if !pauses.next(deadline).await {
+            if !pauses.wait(&client.scheduler, deadline.left()).await {
                 let message = format!(
                     "each grant of the lease took about half of its TTL of {ttl_ms} ms, or more: \
                      choose a longer TTL"

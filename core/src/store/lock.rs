@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::client::{RetryBackoff, StoreClient, closed};
+use super::client::{StoreClient, closed};
 use super::lease::{Lease, LeaseHolder, Renewal};
 use super::range::{KEY_BYTES_MAX, check_length};
 use super::request::{WriteKind, content};
@@ -17,7 +17,7 @@ use super::waiting::{Deadline, detach, unless};
 use super::{Command, Compare, EventKind, Item, KeyRange, LeaseId, copied, invalid, quoted};
 use super::{Operation, OperationResult, Page, Query, Relation, Response, Revision, Store};
 use super::{Target, Txn, without_effect};
-use crate::{Bytes, Code, Error, ErrorKind, Pending, Result};
+use crate::{Bytes, Code, Error, ErrorKind, Pending, Result, RetryBackoff};
 
 /// Leaves room in a key for a slash and a lease id.
 const NAME_BYTES_MAX: usize = KEY_BYTES_MAX - 17;
@@ -189,7 +189,7 @@ impl Contender {
 
     /// Notes in `obstacle` what it waits for, or why the last attempt failed.
     async fn queue_until_acquired(&self, end: Deadline<'_>, obstacle: &mut String) -> Result<Lock> {
-        let mut pauses = RetryBackoff::new(&self.client.scheduler);
+        let mut pauses = RetryBackoff::default();
         loop {
             // Its place in one history means nothing in the next.
             let attempt = Contender { client: self.client.for_call(), ..self.clone() };
@@ -199,7 +199,7 @@ impl Contender {
                 }
                 queued => return queued,
             }
-            if !pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await {
+            if !pauses.wait(&self.client.scheduler, Duration::MAX).await {
                 return Err(closed());
             }
         }
@@ -292,7 +292,7 @@ async fn watch_own_key(holder: Arc<LeaseHolder>, key: Bytes, revision: Revision)
 /// **Errors**: `Closed`, once the node's timers are.
 async fn wait_for_deletion(client: &StoreClient, key: Bytes, mut revision: Revision) -> Result<()> {
     let range = KeyRange::Key(key);
-    let mut pauses = RetryBackoff::new(&client.scheduler);
+    let mut pauses = RetryBackoff::default();
     loop {
         match client.changes(&range, revision, Duration::MAX).await {
             Ok(changes) if changes.events.iter().any(|it| it.kind == EventKind::Delete) => {
@@ -313,7 +313,7 @@ async fn wait_for_deletion(client: &StoreClient, key: Bytes, mut revision: Revis
             }
             Err(_) => {}
         }
-        if !pauses.next(Deadline::after(&client.scheduler, Duration::MAX)).await {
+        if !pauses.wait(&client.scheduler, Duration::MAX).await {
             return Err(closed());
         }
     }

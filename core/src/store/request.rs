@@ -117,22 +117,19 @@ impl StoreRequest {
         })
     }
 
-    /// Whether it may have an effect.
-    pub fn is_write(&self) -> bool {
-        matches!(self, StoreRequest::Write { .. })
-    }
-
-    pub fn is_repeatable(&self) -> bool {
-        self.kind() != CallKind::Once
+    /// About what it holds while it waits.
+    pub fn size_bytes(&self) -> usize {
+        if let StoreRequest::Write { command, .. } = self { command.len() } else { 0 }
     }
 
     pub fn kind(&self) -> CallKind {
         match self {
             StoreRequest::Write { kind: WriteKind::Once, .. } => CallKind::Once,
             StoreRequest::Write { kind: WriteKind::Urgent, .. } => CallKind::Urgent,
-            StoreRequest::Changes { wait: Duration::ZERO, .. } => CallKind::Urgent,
+            StoreRequest::Write { kind: WriteKind::Repeatable, .. } => CallKind::Repeatable,
+            StoreRequest::Changes { wait: Duration::ZERO, .. } => CallKind::UrgentRead,
             StoreRequest::Changes { .. } => CallKind::LongPoll,
-            _ => CallKind::Repeatable,
+            _ => CallKind::Read,
         }
     }
 

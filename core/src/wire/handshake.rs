@@ -39,7 +39,7 @@ pub enum ConnectionIntent {
     Snapshot = 2,
     /// To learn the identity of the accepting end. The connection is closed after the answer.
     Identity = 3,
-    /// To forward a `raftctl` request: see [`crate::api::control`].
+    /// To forward a `raftctl` request: see [`crate::control`].
     Control = 4,
 }
 

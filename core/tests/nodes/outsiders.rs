@@ -96,8 +96,8 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     }
     assert_eq!(roles(&leading.group), before);
     let session = ControlSession::over(connect(identity_of(&outsider))).unwrap();
-    let located = session.ask(ControlRequest::Locate(1));
-    assert!(matches!(located, Ok(ControlAnswer::Location(it)) if it.members.is_empty()));
+    let located = session.ask(ControlRequest::LocateHistory(1));
+    assert!(matches!(located, Ok(ControlAnswer::History(it)) if it.location.members.is_empty()));
     let address = String::new();
     let command = NodeCommand::Backup(1);
     let refused =

@@ -11,6 +11,7 @@ use std::time::Duration;
 use libraft::catalog::{self, CatalogGroup, GroupFactory, GroupSpec};
 use libraft::internals::control::{
     ArchiveCall, ControlAnswer, ControlRequest, GroupCall, GroupCommand, NodeCommand,
+    ProposalRequest,
 };
 use libraft::internals::runtime::ClientFitness;
 use libraft::internals::security::Security;
@@ -178,6 +179,7 @@ pub fn control_seeds() -> Vec<Vec<u8>> {
         fitness: ClientFitness::Unfit,
         call,
     };
+    let proposal = |data| ProposalRequest { data, expected_term: None, key: None };
     let set_limits = Bytes::from(set_limits());
     let requests = [
         ControlRequest::Locate(group_id),
@@ -186,12 +188,13 @@ pub fn control_seeds() -> Vec<Vec<u8>> {
             group_id: 3,
             formation: libraft::Uuid::NIL,
             fitness: ClientFitness::Unfit,
-            call: GroupCall::Query("a".into(), Duration::MAX),
+            call: GroupCall::IndexedQuery("a".into(), Duration::MAX),
         },
-        to_group(3, GroupCall::Query("a".into(), Duration::MAX)),
+        to_group(3, GroupCall::IndexedQuery("a".into(), Duration::MAX)),
         to_group(3, GroupCall::Propose("a".into(), Duration::MAX)),
+        to_group(3, GroupCall::ProposeWith(proposal("a".into()), Duration::MAX)),
         to_group(3, GroupCall::Change(steps.clone(), Duration::ZERO)),
-        to_group(group_id, GroupCall::Propose(set_limits, YEAR)),
+        to_group(group_id, GroupCall::ProposeWith(proposal(set_limits), YEAR)),
         to_group(
             2,
             GroupCall::Handler(

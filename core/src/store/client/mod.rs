@@ -33,14 +33,13 @@ use super::request::{Freshness, StoreAnswer, StoreRequest, WriteKind, content};
 use super::waiting::{Deadline, Latch, detach, unless};
 use super::{Changes, Command, Cursor, EventPage, KeyRange, Page, Query, Response, Revision};
 use super::{StoreStatus, Txn, TxnResult};
-use crate::deliberate::{Bug, is_on};
 use crate::os::lock::Mutex;
-use crate::{Code, Error, Group, Node, Outcome, Result, Scheduler};
+use crate::{Attempts, Code, Error, Group, Node, Result, RetryScope, Scheduler};
 
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// A long wait for changes is renewed this often, so that a member that hangs is noticed.
 const WAIT_MAX: Duration = Duration::from_secs(15);
+/// The pause of a watch that has found no member within its timeout.
+const WATCH_PAUSE: Duration = Duration::from_millis(100);
 /// How long a close waits for the locks that are being released.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -284,7 +283,7 @@ impl StoreClient {
                 Err(error) => {
                     // A wait whose answer was lost does not count toward the timeout.
                     let is_lost = matches!(error.code, Code::Unreachable | Code::Busy)
-                        || self.fails_over && self.is_transient(&error);
+                        || self.fails_over && self.scope().covers(&error);
                     let end = if is_lost { self.deadline() } else { deadline };
                     self.repeat(&request(Duration::ZERO), Some(error), end, Ok).await
                 }
@@ -295,9 +294,11 @@ impl StoreClient {
             }
             let part = match answer {
                 // It has missed nothing, and has already been looking for another member.
-                Err(error) if self.fails_over && self.is_transient(&error) && !end.has_passed() => {
+                Err(error)
+                    if self.fails_over && self.scope().covers(&error) && !end.has_passed() =>
+                {
                     tracing::warn!(%error, "a watch waits for a member of its store");
-                    self.scheduler.sleep(PAUSE_MAX).await?;
+                    self.scheduler.sleep(WATCH_PAUSE).await?;
                     continue;
                 }
                 answer => content!(answer, StoreAnswer::Changes)?,
@@ -351,62 +352,32 @@ impl StoreClient {
         deadline: Deadline<'_>,
         decode: impl Fn(StoreAnswer) -> Result<T>,
     ) -> Result<T> {
-        let mut pauses = RetryBackoff::new(&self.scheduler);
-        let mut may_have_effect = false;
-        let mut error = loop {
-            let allowed = deadline.left();
+        let router = self.route.router().filter(|_router| self.fails_over);
+        let _permit = router.as_ref().map(|it| it.admit(request.size_bytes())).transpose()?;
+        let now = self.scheduler.now();
+        let mut attempts = Attempts::new(request.kind(), self.scope(), now, deadline.left());
+        loop {
             let answer = match failure.take() {
                 Some(error) => Err(error),
                 None => self.send(request, deadline).await,
             };
-            let error = match answer {
-                Ok(answer) => match decode(answer) {
-                    Ok(decoded) => return Ok(decoded),
-                    Err(refusal) => break refusal,
-                },
-                Err(error) => error,
-            };
-            may_have_effect |= error.outcome == Outcome::Unknown && request.is_write();
-            let is_safe =
-                !may_have_effect || request.is_repeatable() || is_on(Bug::RepeatAWriteWithoutAKey);
-            // A watcher is told that its member is cut off, so that it can move to another.
-            let is_cut_off = !self.fails_over
-                && matches!((request, error.code), (StoreRequest::Changes { .. }, Code::NoLeader));
-            // A hurried last attempt would only lose this one's reason, and its certain outcome.
-            let is_out_of_time = (error.code, error.outcome) == (Code::Timeout, Outcome::Rejected)
-                && deadline.left() < allowed / 2;
-            let is_final = !is_safe || is_cut_off || is_out_of_time || !self.is_transient(&error);
-            if is_final || !pauses.next(deadline).await {
-                break error;
+            match answer {
+                Ok(answer) => return decode(answer).map_err(|refusal| attempts.fail(refusal)),
+                Err(error) if self.is_cut_off(request, &error) => return Err(error),
+                Err(error) => attempts.retry(&self.scheduler, error).await?,
             }
-        };
-        // An attempt whose outcome is unknown may still be applied after one that was refused.
-        if may_have_effect {
-            let is_forgotten = is_on(Bug::RejectAfterAnUnknownAttempt);
-            error.outcome = if is_forgotten { Outcome::Rejected } else { Outcome::Unknown };
-        } else if !request.is_write() {
-            error.outcome = Outcome::Rejected;
-        }
-        Err(error)
-    }
-
-    /// Whether the error may be over after a change of leader, or of the process that is asked.
-    fn is_transient(&self, error: &Error) -> bool {
-        use Code::{NoLeader, NotLeader, OutcomeLost, Overwritten, Timeout, Unreachable};
-        match error.code {
-            NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable => true,
-            // The process that runs the node had no room for the answer.
-            Code::Busy => error.outcome == Outcome::Unknown,
-            code => self.fails_over && is_of_member(code),
         }
     }
-}
 
-/// Whether the member is out of service, which another need not be.
-fn is_of_member(code: Code) -> bool {
-    use Code::{ApplyFailed, Corrupted, Forming, Io, Removed, RestoreFailed, StorageFailed};
-    matches!(code, Forming | Removed | Io | Corrupted | StorageFailed | ApplyFailed | RestoreFailed)
-        || code == Code::WrongIdentity
+    /// A watcher is told that its member is cut off, so that it can move to another.
+    fn is_cut_off(&self, request: &StoreRequest, error: &Error) -> bool {
+        let is_watch = matches!(request, StoreRequest::Changes { .. });
+        is_watch && error.code == Code::NoLeader && !self.fails_over
+    }
+
+    fn scope(&self) -> RetryScope {
+        if self.fails_over { RetryScope::Failovers } else { RetryScope::Elections }
+    }
 }
 
 impl Closer {
@@ -422,25 +393,6 @@ impl Closer {
 
 fn decode_write(answer: StoreAnswer) -> Result<Response> {
     Response::decode(&content!(Ok::<_, Error>(answer), StoreAnswer::Write)?)
-}
-
-/// The growing pauses between attempts.
-pub(super) struct RetryBackoff<'a> {
-    scheduler: &'a Scheduler,
-    next: Duration,
-}
-
-impl<'a> RetryBackoff<'a> {
-    pub fn new(scheduler: &'a Scheduler) -> RetryBackoff<'a> {
-        RetryBackoff { scheduler, next: FIRST_PAUSE }
-    }
-
-    /// Returns false if there is no time for another attempt, or the scheduler is closed.
-    pub async fn next(&mut self, deadline: Deadline<'_>) -> bool {
-        let pause = self.next;
-        self.next = (2 * pause).min(PAUSE_MAX);
-        pause < deadline.left() && self.scheduler.sleep(pause).await.is_ok()
-    }
 }
 
 /// Ends `work` when the client begins to close.

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 
+use super::StoreClient;
 use super::errors::closed;
-use super::{RetryBackoff, StoreClient};
 use crate::os::lock::Mutex;
 use crate::store::request::{RENEWALS_MAX, StoreAnswer, StoreRequest, WriteKind, content};
 use crate::store::waiting::{Deadline, detach};
 use crate::store::{Command, LeaseId, Response};
-use crate::{Code, Error, Result};
+use crate::{Attempts, CallKind, Code, Error, Result};
 
 /// A renewal that was applied.
 pub(in crate::store) struct Renewed {
@@ -39,12 +39,13 @@ impl StoreClient {
         timeout: Duration,
         retry_until: Deadline<'_>,
     ) -> Result<Option<Renewed>> {
-        let mut pauses = RetryBackoff::new(&self.scheduler);
+        let now = self.scheduler.now();
+        let mut attempts = Attempts::new(CallKind::Urgent, self.scope(), now, retry_until.left());
         loop {
             let sent_at = self.scheduler.uptime();
             match self.renew_once(id, timeout).await {
-                Err(error) if self.is_transient(&error) && pauses.next(retry_until).await => {}
-                ttl => return Ok(ttl?.map(|ttl| Renewed { ttl, sent_at })),
+                Err(error) => attempts.retry(&self.scheduler, error).await?,
+                Ok(ttl) => return Ok(ttl.map(|ttl| Renewed { ttl, sent_at })),
             }
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::errors::{closed, history_ended};
 use super::history::SeenHistory;
 use crate::os::lock::Mutex;
-use crate::store::command::{Command, decode, encode, unexpected_answer};
+use crate::store::command::{decode, encode, unexpected_answer};
 use crate::store::member::StoreMember;
 use crate::store::request::{StoreAnswer, StoreRequest};
 use crate::store::waiting::Deadline;
@@ -55,6 +55,13 @@ impl StoreRoute {
     pub fn member(&self) -> Option<Arc<StoreMember>> {
         match self.target.lock().as_ref().map(|target| &target.backend) {
             Ok(Backend::Local(member)) => Some(member.clone()),
+            _ => None,
+        }
+    }
+
+    pub fn router(&self) -> Option<Arc<Router>> {
+        match self.target.lock().as_ref().map(|target| &target.backend) {
+            Ok(Backend::Routed(router, ..)) => Some(router.clone()),
             _ => None,
         }
     }
@@ -125,15 +132,14 @@ impl StoreRoute {
         to: &RouteTarget,
         end: Deadline<'_>,
     ) -> Result<u64> {
-        let SeenHistory { number, revision: asked, .. } = *self.seen.lock();
+        let asked = self.seen.lock().revision;
         match to.backend.send(scheduler, &OnceLock::new(), &StoreRequest::History(asked), end).await
         {
             Ok(StoreAnswer::History { formation, revision }) => {
                 Ok(*to.history.get_or_init(|| self.seen.lock().follow(asked, formation, revision)))
             }
-            Err(error) if error.code != Code::NewerFormat => Err(without_effect(error)),
-            // A process of 1.0.0-rc.1 does not know the request.
-            _ => Ok(*to.history.get_or_init(|| number)),
+            Ok(_) => Err(without_effect(unexpected_answer())),
+            Err(error) => Err(without_effect(error)),
         }
     }
 }
@@ -157,20 +163,10 @@ impl Backend {
                     |left: Duration| encode(&(request, left.saturating_sub(request.wait())));
                 let call =
                     router.call((*group_id, name), history, request.kind(), timeout, encoded);
-                decode_answer(Box::pin(call).await).map_err(|error| with_version(request, error))
+                decode_answer(Box::pin(call).await)
             }
         }
     }
-}
-
-/// A member of 1.0.0-rc.1 takes a newer command for an invalid one, and cannot say more.
-fn with_version(request: &StoreRequest, mut error: Error) -> Error {
-    if let (StoreRequest::Write { command, .. }, Code::InvalidArgument) = (request, error.code)
-        && let Ok(Err(newer)) = Command::decode(command).map(|command| command.in_version(0))
-    {
-        error.message += &format!(". During an upgrade, this means that {}", newer.message);
-    }
-    error
 }
 
 /// Sends a request to the process that runs the node.

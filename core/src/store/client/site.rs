@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::route::{Backend, call};
-use super::{Closer, RetryBackoff, StoreClient};
+use super::{Closer, StoreClient};
 use crate::store::member::{StoreMachine, StoreMember, disk_of};
 use crate::store::request::{MemberIdentity, StoreAnswer, StoreRequest, content, handler_name};
 use crate::store::waiting::{Latch, detach, unless};
 use crate::store::{absolute, invalid};
 use crate::{
     CallLimits, Code, ControlClient, Error, GroupId, GroupOptions, Node, NodeOptions, Result,
-    Scheduler,
+    RetryBackoff, Scheduler,
 };
 
 /// How long a process waits for the one that runs the node to answer, or for one to take over.
@@ -93,12 +93,16 @@ impl SharedDirectory {
         takeover: Duration,
     ) -> Result<Backend> {
         let deadline = client.deadline();
-        let mut pauses = RetryBackoff::new(&client.scheduler);
+        let mut pauses = RetryBackoff::default();
         let takeover = client.within(Some(takeover));
         loop {
             match self.reach(&client.scheduler).await {
-                Err(error) if self.may_be_takeover(&error) && pauses.next(takeover).await => {}
-                Err(error) if self.is_race(&error) && pauses.next(deadline).await => {}
+                Err(error)
+                    if self.may_be_takeover(&error)
+                        && pauses.wait(&client.scheduler, takeover.left()).await => {}
+                Err(error)
+                    if self.is_race(&error)
+                        && pauses.wait(&client.scheduler, deadline.left()).await => {}
                 reached => return reached,
             }
         }

@@ -204,10 +204,12 @@ impl StoreMachine {
             Some(keys) => applied.watchers.advance(keys, revision),
             None => applied.watchers.jump(revision),
         };
+        let reports = applied.watchers.on_compacted(state.keyspace.compacted());
         state.keyspace.sweep(2 * recent.count.max(entries.len()), 2 * recent.bytes);
         let is_commit_due = state.is_commit_due();
         drop(state);
         wakeups.send(&self.scheduler);
+        reports.send(&self.scheduler);
         applied.wake_readers();
         if is_commit_due {
             self.sync_file()?;

@@ -153,10 +153,13 @@ pub(super) async fn changes(
             return Ok(part);
         }
         let is_at_end = cursor.revision >= revision;
-        let waiting = is_at_end.then(|| applied.watchers.wait(range, cursor.revision));
+        let waiting = is_at_end.then(|| applied.watchers.wait(range, start, cursor.revision));
         let mut waiting = match waiting.unwrap_or(Ok(None)) {
             Ok(Some(waiting)) => waiting,
             Ok(None) if cursor.revision >= known && deadline.has_passed() => return Ok(part),
+            Ok(None) if cursor > start && applied.watchers.is_progress_due(start) => {
+                return Ok(part);
+            }
             Ok(None) => continue,
             Err(error) => break error,
         };

@@ -4,6 +4,9 @@
 //! and reads the history from there. So it spends no time on the changes of other keys, and their
 //! compaction does not fail it. And `apply` spends no time on the watchers that a change does not
 //! concern, however many a reader adds.
+//!
+//! A client continues on another member from the last place that it was told. So when a compaction
+//! may have passed that place, all watchers report their progress.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
@@ -35,6 +38,8 @@ struct WatcherTable {
     last_number: u64,
     /// The changes up to here have been matched against all watchers.
     revision: Revision,
+    /// Watchers that have begun before this revision report their progress, instead of waiting.
+    reported: Revision,
     /// Why this member may be missing changes.
     outage: Option<Error>,
     was_used: bool,
@@ -107,16 +112,33 @@ impl Watchers {
         self.0.lock().count
     }
 
-    /// Waits for a change in `range` after the revision `after`. `None` if later revisions have
-    /// already been applied: read those first. **Errors**: that of an outage; `Busy`.
+    pub fn is_progress_due(&self, start: Cursor) -> bool {
+        start.revision < self.0.lock().reported
+    }
+
+    /// The history before this revision is gone.
+    pub fn on_compacted(&self, compacted: Revision) -> Wakeups {
+        let mut table = self.0.lock();
+        if compacted <= table.reported {
+            return Wakeups::default();
+        }
+        let revision = table.revision;
+        table.reported = revision;
+        table.remove_all(revision)
+    }
+
+    /// Waits for a change in `range` after the revision `after`, for a watcher that has begun at
+    /// `start`. `None` if its progress is due, or later revisions have already been applied: read
+    /// those first. **Errors**: that of an outage; `Busy`.
     pub fn wait<'a>(
         &'a self,
         range: &'a KeyRange,
+        start: Cursor,
         after: Revision,
     ) -> Result<Option<WatcherGuard<'a>>> {
         let mut table = self.0.lock();
         table.was_used = true;
-        if after < table.revision {
+        if after < table.revision || start.revision < table.reported {
             return Ok(None);
         }
         if let Some(error) = &table.outage {
@@ -161,6 +183,7 @@ impl Watchers {
     pub fn jump(&self, revision: Revision) -> Wakeups {
         let mut table = self.0.lock();
         let before = std::mem::replace(&mut table.revision, revision);
+        table.reported = table.reported.min(revision);
         table.remove_all(before)
     }
 
@@ -234,7 +257,8 @@ mod tests {
     fn a_watcher_of_a_later_revision_is_not_examined_until_the_store_has_reached_that() {
         let watchers = Watchers::new(1);
         let range = KeyRange::all();
-        let [_first, second, _third] = [3, 3, 9].map(|after| watchers.wait(&range, after).unwrap());
+        let [_first, second, _third] =
+            [3, 3, 9].map(|after| watchers.wait(&range, Cursor::after(after), after).unwrap());
         let woken_at = |revision: Revision| {
             let change = (Cursor::after(revision - 1), &b"key"[..]);
             watchers.advance([change].into_iter(), revision).0.len()

@@ -31,7 +31,7 @@ impl NodeRun {
     /// A client in this process that is given the first `count` nodes, and a host that is silent.
     pub fn router(&self, beside: &Node, count: usize) -> libraft::Result<Router> {
         let (given, network) = self.way_to_nodes(count);
-        Router::beside(beside, Endpoints::new(given, "")?, network())
+        beside.router(Endpoints::new(given, "")?, network())
     }
 
     /// The addresses of such a client, and its network.

@@ -9,17 +9,17 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::caller::ControlCaller;
 use super::connections::Connections;
 use super::endpoints::{Endpoints, Tcp};
-use super::link::Priority;
-use super::messages::{ControlAnswer, ControlRequest, other_version};
 use super::race::{LastErrors, Race};
-use crate::api::pending::Pending;
-use crate::api::scheduler::{self, Scheduler};
+use crate::control::caller::ControlCaller;
+use crate::control::link::Priority;
+use crate::control::messages::{ControlAnswer, ControlRequest, other_version};
 use crate::directory::{control_socket, lock};
 use crate::os::stream::Stream;
 use crate::runtime::Poller;
+use crate::task::pending::Pending;
+use crate::task::scheduler::{self, Scheduler};
 use crate::types::error::{Code, Error, Result};
 
 /// `raftctl` considers a node hung that has not answered a ping for this long.

@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use super::answers::begin;
-use super::caller::REQUEST_BYTES_MAX;
-use super::link::{ControlLink, LinkOutbox, Order, Priority};
-use super::messages::{ControlAnswer, GO_AWAY, decode, encode, gone_away};
 use super::share::ClientShare;
+use crate::control::caller::REQUEST_BYTES_MAX;
+use crate::control::link::{ControlLink, LinkOutbox, Order, Priority};
+use crate::control::messages::{ControlAnswer, GO_AWAY, decode, encode, gone_away};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::runtime::{Callback, Cancel, ConnectionPermit, NodeHandle, PollSource, RequestOrigin};
@@ -34,11 +34,7 @@ const URGENT_ANSWER_BYTES: usize = 1280;
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Serves a connection on the node's polling thread, until one side closes it.
-pub(in crate::api) fn serve(
-    node: Arc<NodeHandle>,
-    stream: Box<dyn Stream>,
-    permit: ConnectionPermit,
-) {
+pub(crate) fn serve(node: Arc<NodeHandle>, stream: Box<dyn Stream>, permit: ConnectionPermit) {
     let poller = node.control().poller().clone();
     let watch = poller.new_watch();
     let is_remote = !matches!(permit.origin(), RequestOrigin::Socket(_));

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::connections::{Connections, NodeConnection};
-use super::history::{GroupHistory, HistoryHolder, SeenHistories, is_earlier};
-use super::messages::{GroupLocation, HistoryLocation};
+use super::history::{HistoryHolder, SeenHistories, is_earlier};
 use super::race::{LastErrors, Located, Race};
+use crate::control::messages::GroupHistory;
+use crate::control::messages::{GroupLocation, HistoryLocation};
 use crate::runtime::ClientFitness;
 use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};

@@ -70,7 +70,7 @@ pub trait Network: Send + Sync {
     ) -> io::Result<Box<dyn Stream>>;
 }
 
-pub(in crate::api) struct Tcp;
+pub(crate) struct Tcp;
 
 impl Network for Tcp {
     fn resolve(&self, name: &str, done: Box<dyn FnOnce(Result<Vec<SocketAddr>>) + Send>) {

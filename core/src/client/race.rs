@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 use futures_channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures_core::Stream;
 
-use super::caller::first;
 use super::connections::{Connections, NodeConnection};
-use super::messages::HistoryLocation;
 use super::shared_work::BACKOFF_MIN;
-use crate::api::scheduler;
+use crate::control::messages::HistoryLocation;
 use crate::os::lock::Mutex;
+use crate::task::first;
+use crate::task::scheduler;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 

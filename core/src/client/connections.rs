@@ -8,26 +8,22 @@ use std::time::{Duration, Instant};
 
 use futures_channel::oneshot;
 
-use super::answers::{begin, own_process};
-use super::caller::{ControlCaller, first};
 use super::endpoints::{ANSWER_TIMEOUT, ClientDialer, Endpoints, Network};
-use super::forwarding;
-use super::history::GroupHistory;
-use super::link::Priority;
-use super::messages::{
-    ControlAnswer, ControlRequest, GroupLocation, HistoryLocation, other_version,
-};
 use super::session;
 use super::shared_work::{SharedAttempts, closed};
-use crate::api::scheduler::{self, Scheduler};
+use crate::control::caller::{ControlCaller, dial_node};
+use crate::control::link::Priority;
+use crate::control::messages::{ControlAnswer, ControlRequest, HistoryLocation, other_version};
 use crate::os::lock::Mutex;
 use crate::runtime::{Callback, Cancel, NodeHandle, Poller};
 use crate::security::ClientKey;
+use crate::task::first;
+use crate::task::scheduler::{self, Scheduler};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::ids::{GroupId, Uuid};
 use crate::types::message::PeerIdentity;
 
-pub(super) struct Connections {
+pub(crate) struct Connections {
     pub scheduler: Scheduler,
     dialer: Dialer,
     /// The addresses that the program has named.
@@ -42,15 +38,22 @@ pub(super) struct Connections {
     dials: SharedAttempts<String, PeerIdentity>,
 }
 
+/// A node in this process, and what begins its answer to a request.
+#[derive(Clone)]
+pub(crate) struct OwnNode {
+    pub handle: Arc<NodeHandle>,
+    pub begin: fn(&Arc<NodeHandle>, ControlRequest, Callback<ControlAnswer>) -> Result<Cancel>,
+}
+
 enum Dialer {
     Client(Arc<ClientDialer>, Arc<Poller>),
     /// As this node, whose transport resolves names.
-    Node(Arc<NodeHandle>),
+    Node(OwnNode),
     /// The socket of one node, whose directory stands for its address.
     Directory(PathBuf, Arc<Poller>),
 }
 
-pub(super) struct NodeConnection {
+pub(crate) struct NodeConnection {
     pub node: PeerIdentity,
     /// What was dialed.
     met_at: String,
@@ -61,7 +64,7 @@ pub(super) struct NodeConnection {
 }
 
 enum Channel {
-    Own(Arc<NodeHandle>),
+    Own(OwnNode),
     Remote(Arc<ControlCaller>),
 }
 
@@ -78,8 +81,8 @@ impl Connections {
     }
 
     /// It connects as this node, and learns the others from it.
-    pub fn of_node(scheduler: Scheduler, node: Arc<NodeHandle>) -> Arc<Connections> {
-        let given = vec![node.advertised_address().to_string()];
+    pub fn of_node(scheduler: Scheduler, node: OwnNode) -> Arc<Connections> {
+        let given = vec![node.handle.advertised_address().to_string()];
         Connections::new(scheduler, Dialer::Node(node), given, 0)
     }
 
@@ -184,23 +187,13 @@ impl Connections {
 
     /// Asks a node where a group is, and learns the other nodes from it.
     pub async fn locate(&self, to: &NodeConnection, group_id: GroupId) -> Result<HistoryLocation> {
-        let answer = match to.probe(&self.scheduler, ControlRequest::LocateHistory(group_id)).await
-        {
-            Err(error) if error.code == Code::NewerFormat => {
-                to.probe(&self.scheduler, ControlRequest::Locate(group_id)).await?
-            }
-            answer => answer?,
-        };
-        let located = match answer {
-            ControlAnswer::History(located) => *located,
-            ControlAnswer::Location(location) => without_formation(to, location),
-            _ => return Err(other_version()),
-        };
+        let answer = to.probe(&self.scheduler, ControlRequest::LocateHistory(group_id)).await?;
+        let ControlAnswer::History(located) = answer else { return Err(other_version()) };
         // A node that has been emptied, or is still starting, knows no others.
         if located.location.nodes.len() > 1 {
             *self.learned.lock() = located.location.nodes.values().cloned().collect();
         }
-        Ok(located)
+        Ok(*located)
     }
 
     /// Probes each connection that has had no probe for `interval`. So the client learns of new
@@ -298,20 +291,16 @@ impl Connections {
         Ok((identity, Channel::Remote(Arc::new(caller))))
     }
 
-    async fn dial_as_node(
-        &self,
-        own: &Arc<NodeHandle>,
-        address: &str,
-    ) -> Result<(PeerIdentity, Channel)> {
+    async fn dial_as_node(&self, own: &OwnNode, address: &str) -> Result<(PeerIdentity, Channel)> {
         let identity = |node_id| PeerIdentity { node_id, incarnation: Uuid::NIL };
-        if own.advertised_address() == address {
-            return Ok((identity(own.identity().node_id), Channel::Own(own.clone())));
+        if own.handle.advertised_address() == address {
+            return Ok((identity(own.handle.identity().node_id), Channel::Own(own.clone())));
         }
-        let listed = own.monitor().listed_nodes().into_iter().find(|it| it.1 == address);
+        let listed = own.handle.monitor().listed_nodes().into_iter().find(|it| it.1 == address);
         let unlisted = || Error::rejected(Code::UnknownMember, "it shares no group with this node");
         let (node_id, _) = listed.ok_or_else(unlisted)?;
         let caller =
-            forwarding::dial(own, &self.scheduler, (node_id, address), ANSWER_TIMEOUT).await?;
+            dial_node(&own.handle, &self.scheduler, (node_id, address), ANSWER_TIMEOUT).await?;
         Ok((identity(node_id), Channel::Remote(Arc::new(caller))))
     }
 }
@@ -320,20 +309,6 @@ fn rotated(mut addresses: Vec<String>, rotation: usize) -> Vec<String> {
     let middle = rotation % addresses.len().max(1);
     addresses.rotate_left(middle);
     addresses
-}
-
-/// What follows from the answer of a node of 1.0.0-rc.1. All members count as voters, and its log
-/// as complete.
-fn without_formation(of: &NodeConnection, location: GroupLocation) -> HistoryLocation {
-    let mut voters = location.nodes.clone();
-    voters.retain(|node_id, _| location.members.contains(node_id));
-    let history = location.replica.map(|(generation, _)| GroupHistory {
-        generation,
-        last_index: Index::MAX,
-        voters,
-        ..GroupHistory::default()
-    });
-    HistoryLocation { location, node_id: of.node.node_id, history }
 }
 
 impl NodeConnection {
@@ -350,7 +325,7 @@ impl NodeConnection {
                 let callback = Callback::quick(|answer| {
                     let _ = sender.send(answer);
                 });
-                let _wanted = CancelOnDrop(Some(begin(node, &own_process(), request, callback)?));
+                let _wanted = CancelOnDrop(Some((node.begin)(&node.handle, request, callback)?));
                 answer.await.map_err(|_| Error::unknown(Code::Closed, "the node is closed"))?
             }
         }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::answers::held_id;
-use super::connections::Connections;
-use super::messages::{ControlAnswer, ControlRequest, HeldId, other_version};
-use crate::api::scheduler::Scheduler;
+use super::answers::{held_id, own_node};
+use crate::client::Connections;
+use crate::control::messages::{ControlAnswer, ControlRequest, HeldId, other_version};
 use crate::runtime::NodeHandle;
+use crate::task::scheduler::Scheduler;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
 
@@ -18,7 +18,7 @@ pub(crate) struct Surveyor {
 
 impl Surveyor {
     pub fn new(scheduler: Scheduler, node: Arc<NodeHandle>) -> Surveyor {
-        let connections = Connections::of_node(scheduler, node.clone());
+        let connections = Connections::of_node(scheduler, own_node(node.clone()));
         Surveyor { node, connections }
     }
 

@@ -8,7 +8,6 @@ use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use super::canceller::{CallLimits, Canceller, TimeoutReason};
-use super::group::Group;
 use crate::os::lock::{Condvar, Mutex};
 use crate::runtime::{Callback, Cancel, NodeHandle, Timers, is_library_thread};
 use crate::types::error::{Code, Error, Outcome, Result};
@@ -41,22 +40,29 @@ pub struct Pending<'a, T> {
 enum StartCall<'a, T> {
     /// Proposals and reads are frequent, so they are held without an allocation.
     Inline {
-        start: StartFn<T>,
-        group: &'a Group,
-        data: &'a [u8],
+        target: &'a dyn CallTarget<T>,
+        data: Option<&'a [u8]>,
         offsets: &'a [usize],
     },
     Boxed(Box<dyn FnOnce(CallLimits, Callback<T>) -> Result<()> + Send + 'a>),
 }
 
-type StartFn<T> = fn(&Group, &[u8], &[usize], Option<Duration>, Callback<T>) -> Result<()>;
+/// Submits a proposal, a batch of them with `offsets`, or without `data` a read.
+pub(crate) trait CallTarget<T>: Sync {
+    fn start(
+        &self,
+        data: Option<&[u8]>,
+        offsets: &[usize],
+        limits: CallLimits,
+        callback: Callback<T>,
+    ) -> Result<()>;
+}
 
 impl<T> StartCall<'_, T> {
     fn run(self, limits: CallLimits, callback: Callback<T>) -> Result<()> {
         match self {
-            StartCall::Inline { start, group, data, offsets } => {
-                limits.set_delivery_timers(group.timers());
-                start(group, data, offsets, limits.timeout, callback)
+            StartCall::Inline { target, data, offsets } => {
+                target.start(data, offsets, limits, callback)
             }
             StartCall::Boxed(start) => start(limits, callback),
         }
@@ -65,7 +71,7 @@ impl<T> StartCall<'_, T> {
 
 /// What [`Pending::wait`] does besides waiting for the result.
 #[derive(Clone, Copy)]
-pub(super) enum WaitMode<'a> {
+pub(crate) enum WaitMode<'a> {
     Plain,
     /// Submits the call even on a thread that must not wait, so that a callback can stop a group.
     Stop,
@@ -222,7 +228,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         Pending::timed(spawn).waiting_for(|| STILL_RUNNING.to_string())
     }
 
-    pub(super) fn start(self, callback: Callback<T>) -> Result<()> {
+    pub(crate) fn start(self, callback: Callback<T>) -> Result<()> {
         let needs_alarm = self.limits.timeout.is_some() && self.reason.is_some();
         if needs_alarm || self.limits.canceller.is_some() {
             return self.start_cancellable(callback);
@@ -231,12 +237,12 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     }
 
     /// Calls that follow each other may share a canceller.
-    pub(super) fn cancelled_by(mut self, canceller: Canceller) -> Self {
+    pub(crate) fn cancelled_by(mut self, canceller: Canceller) -> Self {
         self.limits.canceller = Some(canceller);
         self
     }
 
-    pub(super) fn start_with_cancel(self, callback: Callback<T>) -> Result<Cancel> {
+    pub(crate) fn start_with_cancel(self, callback: Callback<T>) -> Result<Cancel> {
         let (call, canceller) = self.cancellable();
         call.start(callback)?;
         Ok(Box::new(move || canceller.cancel()))
@@ -286,14 +292,14 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     }
 
     /// A call that enforces its timeout itself.
-    pub(super) fn timed(
+    pub(crate) fn timed(
         start: impl FnOnce(CallLimits, Callback<T>) -> Result<()> + Send + 'a,
     ) -> Self {
         Pending::of(StartCall::Boxed(Box::new(start)))
     }
 
     /// Names the completion thread of the call, for the case that it ends early.
-    pub(super) fn completing_on(self, delivery_timers: &'a Arc<Timers>) -> Self {
+    pub(crate) fn completing_on(self, delivery_timers: &'a Arc<Timers>) -> Self {
         let start = move |limits: CallLimits, callback| {
             limits.set_delivery_timers(delivery_timers);
             self.start.run(limits, callback)
@@ -312,16 +318,15 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         }
     }
 
-    pub(super) fn inline(
-        group: &'a Group,
-        data: &'a [u8],
+    pub(crate) fn inline(
+        target: &'a dyn CallTarget<T>,
+        data: Option<&'a [u8]>,
         offsets: &'a [usize],
-        start: StartFn<T>,
     ) -> Self {
-        Pending::of(StartCall::Inline { start, group, data, offsets })
+        Pending::of(StartCall::Inline { target, data, offsets })
     }
 
-    pub(super) fn blocking<'b>(self, blocking: WaitMode<'b>) -> Pending<'b, T>
+    pub(crate) fn blocking<'b>(self, blocking: WaitMode<'b>) -> Pending<'b, T>
     where
         'a: 'b,
     {
@@ -433,7 +438,7 @@ impl<T> fmt::Debug for InFlight<T> {
 const WOULD_DEADLOCK: &str = "this is a thread of the library, which would wait for itself: use \
                               `on_complete`, or wait on a thread of your own";
 
-pub(super) const STILL_RUNNING: &str = "it is still running";
+pub(crate) const STILL_RUNNING: &str = "it is still running";
 
 fn is_early_end(error: &Error) -> bool {
     matches!(error.code, Code::Timeout | Code::Cancelled)

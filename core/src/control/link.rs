@@ -24,28 +24,28 @@ const UNSENT_BYTES_MAX: usize = 64 << 20;
 /// About what an unsent message takes besides its bytes, of which the answer to a ping has two.
 const OVERHEAD_BYTES: usize = 128;
 
-pub(super) type TaggedMessage = (u64, Bytes);
+pub(crate) type TaggedMessage = (u64, Bytes);
 
 /// Whether a short message may be sent between the frames of a long one.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Order {
+pub(crate) enum Order {
     Kept,
     Interleaved,
 }
 
 /// Urgent messages overtake the others. Each has at most one frame.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Priority {
+pub(crate) enum Priority {
     Urgent,
     Ordinary,
 }
 
 /// The place of a message in an outbox. Only one whose order is kept leaves it there.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct OutboxPosition(Priority, u64);
+pub(crate) struct OutboxPosition(Priority, u64);
 
 /// The messages that one end has yet to send. Any thread adds to it, and none waits for a socket.
-pub(super) struct LinkOutbox {
+pub(crate) struct LinkOutbox {
     unsent: Mutex<Unsent>,
     order: Order,
     link: Waker,
@@ -153,7 +153,7 @@ impl LinkOutbox {
 }
 
 /// One end of a connection. It holds no buffer while it is idle. After an error, drop it.
-pub(super) struct ControlLink {
+pub(crate) struct ControlLink {
     stream: Box<dyn Stream>,
     outbox: Arc<LinkOutbox>,
     output: BytesMut,

@@ -2,26 +2,25 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::canceller::CallLimits;
-use super::control::{
-    CallKind, Endpoints, GroupCall, MakeCall, ProposalAnswer, ProposalRequest, RoutedCall, Router,
-    decode,
-};
-use super::keyed::{FIRST_PAUSE, KeyedCall, PAUSE_MAX};
-use super::pending::Pending;
-use super::query_watch::{QuerySource, QueryWatch};
-use super::scheduler::Scheduler;
-use crate::deliberate::{Bug, is_on};
+use super::attempts::{Attempts, CallKind, RetryScope};
+use super::endpoints::Endpoints;
+use super::keyed::KeyedCall;
+use super::query_watch::QueryWatch;
+use super::router::{MakeCall, RoutedCall, Router};
+use crate::control::messages::{GroupCall, ProposalAnswer, ProposalRequest, decode};
 use crate::options::GroupOptions;
 use crate::runtime::GeneratedKeys;
+use crate::task::canceller::CallLimits;
+use crate::task::pending::Pending;
+use crate::task::scheduler::Scheduler;
 use crate::types::change::Change;
-use crate::types::error::{Code, Error, ErrorKind, Outcome, Result};
+use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Uuid};
 use crate::types::message::Completion;
 use crate::types::proposal::ProposeOptions;
@@ -29,9 +28,6 @@ use crate::types::query::{QueryAnswer, QueryPosition};
 
 /// How long `attach` waits for a node.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(2);
-/// For the calls of one client, each with about what its task takes.
-const PENDING_BYTES_MAX: usize = 128 << 20;
-const CALL_OVERHEAD_BYTES: usize = 2 << 10;
 
 /// Calls the groups of a cluster, wherever they run. It needs no directory, and has no vote. All
 /// clones refer to the same client, which closes when the last one is dropped.
@@ -63,14 +59,10 @@ struct ClientOwner {
     forked: OnceLock<Client>,
 }
 
-pub(super) struct ClientState {
-    pub(super) router: Router,
-    pending_bytes: AtomicUsize,
+struct ClientState {
+    router: Router,
     generated_keys: Arc<GeneratedKeys>,
 }
-
-/// Counts as a pending call, until it is dropped.
-struct CallPermit(Arc<ClientState>, usize);
 
 impl Client {
     /// Connects to a cluster whose nodes have `clients_max`, and learns its other nodes. Blocks
@@ -139,13 +131,9 @@ impl Client {
         }
     }
 
-    pub(super) fn new(router: Router, directory: Option<PathBuf>) -> Client {
+    pub(crate) fn new(router: Router, directory: Option<PathBuf>) -> Client {
         Client(Arc::new(ClientOwner {
-            state: Arc::new(ClientState {
-                router,
-                pending_bytes: AtomicUsize::new(0),
-                generated_keys: Arc::default(),
-            }),
+            state: Arc::new(ClientState { router, generated_keys: Arc::default() }),
             directory,
             is_closed: AtomicBool::new(false),
             forked: OnceLock::new(),
@@ -181,8 +169,12 @@ impl Client {
         Ok(self)
     }
 
+    pub(crate) fn router(&self) -> &Router {
+        &self.state().router
+    }
+
     /// That of this process. If a forked child cannot attach, its calls fail with `Forked`.
-    pub(super) fn state(&self) -> &Arc<ClientState> {
+    fn state(&self) -> &Arc<ClientState> {
         let ClientOwner { state, directory, is_closed, forked } = &*self.0;
         let Some(directory) = directory else { return state };
         if !state.router.scheduler().is_forked() || is_closed.load(Ordering::Relaxed) {
@@ -197,8 +189,7 @@ impl Client {
         forked.get().map_or(state, Client::state)
     }
 
-    /// Proposes an entry. Completes when one member has applied it. It needs the role `write`. A
-    /// node of 1.0.0-rc.1 reports 0 as the index and the term.
+    /// Proposes an entry. Completes when one member has applied it. It needs the role `write`.
     ///
     /// If the member fails after it has got the entry, the outcome is unknown, and the entry is not
     /// sent again. With a key it is: see [`Client::propose_with`].
@@ -228,10 +219,9 @@ impl Client {
             let state = self.state().clone();
             return Pending::with_limits(move |limits| {
                 let scheduler = state.router.scheduler().clone();
-                let end = state.router.end_after(limits.timeout().unwrap_or_else(default_timeout));
-                scheduler.spawn(
-                    limits.unless_ended(repeat_keyed(state, group_id, request, options, end)),
-                )
+                let attempts = state.attempts(CallKind::Repeatable, limits.timeout());
+                let proposal = repeat_keyed(state, group_id, request, options, attempts);
+                scheduler.spawn(limits.unless_ended(proposal))
             });
         }
         let call = move |left| GroupCall::ProposeWith(request.clone(), left);
@@ -271,9 +261,6 @@ impl Client {
     /// Like [`Client::query`], but first waits for a change, as
     /// [`Group::query_after`](crate::Group::query_after) does. The wait continues on another member
     /// if its own fails.
-    ///
-    /// **Errors**: also `NewerFormat` from a node of 1.0.0-rc.1, whose answers have no formation
-    /// and no index.
     pub fn query_after(
         &self,
         group_id: GroupId,
@@ -285,7 +272,13 @@ impl Client {
 
     /// The answers to a query: the current one, and then each that differs from the last.
     pub fn watch(&self, group_id: GroupId, data: impl AsRef<[u8]>) -> QueryWatch {
-        QueryWatch::new(QuerySource::Client(self.clone(), group_id), data.as_ref())
+        let client = self.clone();
+        let data = Bytes::copy_from_slice(data.as_ref());
+        QueryWatch::new(self.router().scheduler().clone(), RetryScope::Failovers, move |after| {
+            let client = client.clone();
+            let data = data.clone();
+            async move { client.state().query(group_id, data, after, Duration::MAX).await }
+        })
     }
 
     /// Like [`Group::change_membership`](crate::Group::change_membership), for any group, also a
@@ -328,7 +321,7 @@ impl Client {
     }
 
     /// A call that is repeated only after it was rejected.
-    pub(super) fn call(
+    pub(crate) fn call(
         &self,
         group_id: GroupId,
         formation: Option<Uuid>,
@@ -338,44 +331,49 @@ impl Client {
         let shared = self.state().clone();
         Pending::with_limits(move |limits| {
             let scheduler = shared.router.scheduler().clone();
-            let end = shared.router.end_after(limits.timeout().unwrap_or_else(default_timeout));
+            let attempts = shared.attempts(CallKind::Once, limits.timeout());
             scheduler.spawn(limits.unless_ended(async move {
-                let room = CallPermit::take(shared, bytes + CALL_OVERHEAD_BYTES)?;
+                let router = &shared.router;
+                let _permit = router.admit(bytes)?;
                 let history = &match formation {
-                    Some(formation) => room.0.router.history_of(group_id, formation)?.into(),
+                    Some(formation) => router.history_of(group_id, formation)?.into(),
                     None => OnceLock::new(),
                 };
-                let kind = CallKind::Once;
-                repeat(&room.0.router, RoutedCall { group_id, end, kind, history }, &call).await
+                repeat(router, (group_id, history), attempts, &call).await
             }))
         })
     }
 }
 
 impl ClientState {
-    pub(super) async fn query(
-        self: &Arc<Self>,
+    fn attempts(&self, kind: CallKind, timeout: Option<Duration>) -> Attempts {
+        let now = self.router.scheduler().now();
+        Attempts::new(kind, RetryScope::Failovers, now, timeout.unwrap_or_else(default_timeout))
+    }
+
+    async fn query(
+        &self,
         group_id: GroupId,
         data: Bytes,
         after: Option<QueryPosition>,
         timeout: Duration,
     ) -> Result<QueryAnswer> {
-        let _room = CallPermit::take(self.clone(), data.len() + CALL_OVERHEAD_BYTES)?;
         let router = &self.router;
-        let end = router.end_after(timeout);
+        let _permit = router.admit(data.len())?;
+        let wait = self.attempts(CallKind::LongPoll, Some(timeout));
+        let end = wait.end();
         if let Some(after) = after {
-            let history = &OnceLock::new();
-            let wait = RoutedCall { group_id, end, kind: CallKind::LongPoll, history };
-            match repeat(router, wait, &|left| GroupCall::AwaitChange(after, left)).await {
+            let request = |left| GroupCall::AwaitChange(after, left);
+            match repeat(router, (group_id, &OnceLock::new()), wait, &request).await {
                 // Another history ends the wait. If there is none, the query says so.
                 Err(error) if error.code != Code::GroupNotFound => return Err(error),
                 _ => {}
             }
         }
-        let history = &OnceLock::new();
-        let query = RoutedCall { group_id, end, kind: CallKind::Query, history };
+        let attempts = self.attempts(CallKind::Query, Some(router.left(end)));
         let request = |left| GroupCall::IndexedQuery(data.clone(), left);
-        decode(&repeat(router, query, &request).await?, Outcome::Rejected)
+        let answer = repeat(router, (group_id, &OnceLock::new()), attempts, &request).await?;
+        decode(&answer, Outcome::Rejected)
     }
 
     fn close(self: &Arc<Self>) -> Pending<'_, ()> {
@@ -389,27 +387,16 @@ impl ClientState {
 
 async fn repeat(
     router: &Router,
-    routed_call: RoutedCall<'_>,
+    (group_id, history): (GroupId, &OnceLock<u64>),
+    mut attempts: Attempts,
     call: &MakeCall<'_>,
 ) -> Result<Bytes> {
-    let mut pause = FIRST_PAUSE;
+    let routed_call = RoutedCall { group_id, end: attempts.end(), kind: attempts.kind(), history };
     loop {
-        let allowed = router.left(routed_call.end);
-        let mut error = match router.attempt(&routed_call, call).await {
+        match router.attempt(&routed_call, call).await {
             Ok(answer) => return Ok(answer),
-            Err(error) => error,
-        };
-        if routed_call.kind != CallKind::Once {
-            error.outcome = Outcome::Rejected;
+            Err(error) => attempts.retry(router.scheduler(), error).await?,
         }
-        // A hurried last attempt would only lose this one's reason, and its certain outcome.
-        let left = router.left(routed_call.end);
-        let is_out_of_time = left <= 2 * pause || error.code == Code::Timeout && left < allowed / 2;
-        if !may_pass(&error) || is_out_of_time {
-            return Err(error);
-        }
-        router.sleep(pause).await?;
-        pause = (2 * pause).min(PAUSE_MAX);
     }
 }
 
@@ -418,17 +405,17 @@ async fn repeat_keyed(
     group_id: GroupId,
     request: ProposalRequest,
     options: ProposeOptions,
-    end: Instant,
+    mut attempts: Attempts,
 ) -> Result<Completion> {
-    let room = CallPermit::take(state, request.data.len() + CALL_OVERHEAD_BYTES)?;
-    let ClientState { router, generated_keys, .. } = &*room.0;
+    let ClientState { router, generated_keys } = &*state;
+    let _permit = router.admit(request.data.len())?;
     let mut call = KeyedCall::new(&options, generated_keys, &*router.scheduler().0.system)?;
     let history = &OnceLock::new();
-    let routed_call = RoutedCall { group_id, end, kind: CallKind::Repeatable, history };
+    let routed_call = RoutedCall { group_id, end: attempts.end(), kind: attempts.kind(), history };
     loop {
         let attempt = async {
-            if !call.is_unknown() {
-                call.begin_after(router.committed_index(&routed_call).await?);
+            if !attempts.may_have_effect() {
+                call.begin_after(&attempts, router.committed_index(&routed_call).await?);
             }
             let key = call.key();
             let request = || ProposalRequest { key: Some(key), ..request.clone() };
@@ -440,54 +427,14 @@ async fn repeat_keyed(
         };
         let error = match attempt.await {
             Ok(answer) => return ProposalAnswer::decode(&answer),
-            Err(error) => error,
+            Err(error) => call.on_failed(&attempts, error),
         };
-        // The key makes any attempt as safe to repeat as a rejected one.
-        let may_pass = may_pass(&Error { outcome: Outcome::Rejected, ..error.clone() });
-        let Some(pause) = call.on_failed(&error, may_pass, router.left(end)) else {
-            return Err(call.end(error));
-        };
-        if let Err(closed) = router.sleep(pause).await {
-            return Err(call.end(closed));
-        }
-        if router.left(end).is_zero() {
-            return Err(call.end(error));
-        }
+        attempts.retry(router.scheduler(), error).await?;
     }
-}
-
-/// Whether another attempt is safe, and may succeed later or on another member.
-pub(super) fn may_pass(error: &Error) -> bool {
-    use Code::{EntryRefused, EvaluateFailed, NewerFormat, NoSpace, PermissionDenied, QueryFailed};
-    (error.outcome == Outcome::Rejected || is_on(Bug::RepeatAProposalThatMayBeApplied))
-        && !matches!(error.kind(), ErrorKind::Usage | ErrorKind::Internal)
-        && !matches!(
-            error.code,
-            EntryRefused | EvaluateFailed | NewerFormat | NoSpace | PermissionDenied | QueryFailed
-        )
 }
 
 fn default_timeout() -> Duration {
     Duration::from_millis(GroupOptions::default().proposal_timeout_ms)
-}
-
-impl CallPermit {
-    fn take(shared: Arc<ClientState>, bytes: usize) -> Result<CallPermit> {
-        let before = shared.pending_bytes.fetch_add(bytes, Ordering::Relaxed);
-        // If the call is refused, dropping this gives its bytes back.
-        let room = CallPermit(shared, bytes);
-        if before >= PENDING_BYTES_MAX {
-            let message = "the client has too many pending calls: wait for some to complete";
-            return Err(Error::rejected(Code::Busy, message));
-        }
-        Ok(room)
-    }
-}
-
-impl Drop for CallPermit {
-    fn drop(&mut self) {
-        self.0.pending_bytes.fetch_sub(self.1, Ordering::Relaxed);
-    }
 }
 
 impl Drop for ClientOwner {

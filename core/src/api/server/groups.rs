@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::history::GroupHistory;
-use super::messages::{
-    GroupCall, GroupLocation, HistoryLocation, ProposalAnswer, ProposalRequest, encode,
-};
 use crate::api::group::Group;
-use crate::api::pending::Pending;
-use crate::api::scheduler::Scheduler;
+use crate::control::messages::GroupHistory;
+use crate::control::messages::{
+    GroupCall, GroupLocation, HistoryLocation, ProposalAnswer, ProposalRequest, encode, retired,
+};
 use crate::diagnostics::printable::printable;
 use crate::replica::RECOVERY_TERMS;
 use crate::runtime::{Callback, Cancel, ClientFitness, GroupHandle, NodeHandle, RequestOrigin};
+use crate::task::pending::Pending;
+use crate::task::scheduler::Scheduler;
 use crate::types::change::Change;
 use crate::types::charter::Lineage;
 use crate::types::client::ClientRole;
@@ -163,6 +163,7 @@ pub(super) fn call(
     let refuse =
         |code, why: &str| Err(Error::rejected(code, format!("group {} {why}", group.group_id())));
     match (call, origin.role()) {
+        (GroupCall::Propose(..) | GroupCall::Query(..), _) => Err(retired()),
         (call, _)
             if is_private
                 && !matches!(
@@ -172,25 +173,12 @@ pub(super) fn call(
         {
             refuse(Code::Unsupported, "is a store or a catalog, which has calls of its own")
         }
-        (GroupCall::Propose(data, timeout), _) => {
-            let write = group.admit_remote_write()?;
-            let proposal = group.propose(&data).timeout(timeout).map(move |done| {
-                drop(write);
-                Ok(done?.result)
-            });
-            // A proposal cannot be withdrawn.
-            proposal.start(callback).map(|()| Box::new(|| ()) as Cancel)
-        }
         (GroupCall::ProposeWith(request, timeout), _) => {
             propose(&group, &request, timeout, callback)
         }
         (GroupCall::ProposeAgain(mut request, lost_members, timeout), _) => {
             request.key = request.key.map(|key| EntryKey { lost_members, ..key });
             propose(&group, &request, timeout, callback)
-        }
-        (GroupCall::Query(data, timeout), _) => {
-            let query = async move { Ok(group.serve_query(data, timeout).await?.result) };
-            start_task(node, query, callback)
         }
         (GroupCall::IndexedQuery(data, timeout), _) => {
             let query = async move { Ok(encode(&group.serve_query(data, timeout).await?)) };

@@ -4,37 +4,17 @@
 //! for one that it knows to be older. This part decides from the answers of the nodes alone. How
 //! they are found and asked is not its concern.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
-
+use crate::control::messages::GroupHistory;
 use crate::deliberate::{Bug, is_on};
 use crate::runtime::ClientFitness;
 use crate::types::charter::Generation;
 use crate::types::ids::{Index, NodeId, Uuid};
 
-/// One history of a group id, as one replica knows it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct GroupHistory {
-    /// Nil if the node is of 1.0.0-rc.1, which names only the generation.
-    pub formation: Uuid,
-    pub generation: Generation,
-    /// How many recoveries have led to it.
-    pub recoveries: u64,
-    /// 0 unless the replica serves.
-    pub applied_index: Index,
-    /// The end of the replica's log. 0 unless the replica is open.
-    pub last_index: Index,
-    /// With their addresses.
-    pub voters: BTreeMap<NodeId, String>,
-    /// Those of all members. They begin with the time at which each directory was created.
-    pub incarnations: Vec<Uuid>,
-}
-
 impl GroupHistory {
     fn is_same(&self, other: &GroupHistory) -> bool {
-        let is_unnamed = self.formation.is_nil() || other.formation.is_nil();
-        self.generation == other.generation && (is_unnamed || self.formation == other.formation)
+        (self.generation, self.formation) == (other.generation, other.formation)
     }
 
     /// False if their order is not known.
@@ -168,6 +148,8 @@ impl SeenHistories {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use ClientFitness::{Impaired, Ready, Unfit};
 
@@ -268,16 +250,5 @@ mod tests {
         let regrown = history(1, 10, 90);
         seen.follow(&[holder(2, &regrown, Ready)]);
         assert_eq!((seen.number(), seen.is_continued_by(&regrown)), (1, false));
-    }
-
-    #[test]
-    fn an_upgrade_of_the_nodes_is_no_change_of_history() {
-        let upgraded = history(1, 10, 50);
-        let unnamed = GroupHistory { last_index: Index::MAX, ..GroupHistory::default() };
-        let mut seen = following(&unnamed);
-        seen.follow(&[holder(1, &upgraded, Ready)]);
-        seen.follow(&[holder(2, &unnamed, Ready)]);
-        assert!(seen.is_continued_by(&unnamed) && seen.number() == 0);
-        assert!(!seen.is_continued_by(&history(2, 20, 60)));
     }
 }

@@ -11,22 +11,23 @@ use futures_channel::oneshot;
 
 use super::forwarding::{VIEW_TIMEOUT, forward, forward_to_node, leads};
 use super::groups::{self, log_change, shown};
-use super::messages::{
+use crate::address::{S3_SCHEME, open_storage};
+use crate::api::drain::drain;
+use crate::api::group::Group;
+use crate::backup::{Archive, Backup, ROOT, is_acknowledgement};
+use crate::client::OwnNode;
+use crate::control::messages::{
     ArchiveCall, ControlAnswer, ControlRequest, GroupCommand, GroupDetails, HeldId, HostedReplica,
     HostedReplicas, NodeCommand, NodeSummary,
 };
-use crate::address::{S3_SCHEME, open_storage};
-use crate::api::canceller::Canceller;
-use crate::api::drain::drain;
-use crate::api::group::Group;
-use crate::api::pending::Pending;
-use crate::api::scheduler::Scheduler;
-use crate::backup::{Archive, Backup, ROOT, is_acknowledgement};
 use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::overview::{LISTED_GROUPS_MAX, Overview};
 use crate::os::local::LocalClient;
 use crate::runtime::{Callback, Cancel, GroupHandle, LoopCommand, NodeHandle, RequestOrigin};
 use crate::snapshot::DirectoryStorage;
+use crate::task::canceller::Canceller;
+use crate::task::pending::Pending;
+use crate::task::scheduler::Scheduler;
 use crate::types::charter::{Lineage, generation_of};
 use crate::types::client::ClientRole;
 use crate::types::error::{Code, Error, Result};
@@ -83,14 +84,19 @@ fn elsewhere(callback: Callback<ControlAnswer>) -> Result<Cancel> {
 }
 
 /// Answers a request as if it had come through the socket.
-pub(in crate::api) fn answer_locally(
+pub(crate) fn answer_locally(
     node: Arc<NodeHandle>,
     request: ControlRequest,
 ) -> Pending<'static, ControlAnswer> {
     task(node, own_process(), request)
 }
 
-pub(super) fn own_process() -> RequestOrigin {
+/// For a client in the node's own process.
+pub(crate) fn own_node(handle: Arc<NodeHandle>) -> OwnNode {
+    OwnNode { handle, begin: |node, request, done| begin(node, &own_process(), request, done) }
+}
+
+fn own_process() -> RequestOrigin {
     RequestOrigin::Socket(LocalClient { user_id: None, process_id: 0 })
 }
 
@@ -136,9 +142,7 @@ impl RequestContext {
                     }
                 }
             }
-            ControlRequest::Locate(group_id) => {
-                Ok(ControlAnswer::Location(groups::locate(node, &self.origin, group_id).location))
-            }
+            ControlRequest::Locate(_) => Err(crate::control::messages::retired()),
             ControlRequest::LocateHistory(group_id) => {
                 Ok(ControlAnswer::History(Box::new(groups::locate(node, &self.origin, group_id))))
             }

@@ -3,21 +3,16 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
-
-use super::canceller::Canceller;
-use super::client::{Client, may_pass};
-use super::group::Group;
-use super::pending::{InFlight, Pending};
-use super::scheduler::Scheduler;
+use super::attempts::{Attempts, CallKind, RetryScope};
+use crate::task::canceller::Canceller;
+use crate::task::pending::{InFlight, Pending};
+use crate::task::scheduler::Scheduler;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::GroupId;
 use crate::types::query::{QueryAnswer, QueryPosition};
-
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// The answers to a query: the current one, and then each whose bytes differ from the last. A slow
 /// reader skips answers, but always gets the newest. It is a blocking [`Iterator`] and a
@@ -28,8 +23,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// `Closed`.
 pub struct QueryWatch {
     source: QuerySource,
-    scheduler: Scheduler,
-    data: Bytes,
     last: Option<QueryAnswer>,
     next: Option<InFlight<QueryAnswer>>,
     /// That of all its calls.
@@ -37,22 +30,25 @@ pub struct QueryWatch {
     has_ended: bool,
 }
 
+type Query = Pin<Box<dyn Future<Output = Result<QueryAnswer>> + Send>>;
+
 #[derive(Clone)]
-pub(super) enum QuerySource {
-    Group(Group),
-    Client(Client, GroupId),
+struct QuerySource {
+    scheduler: Scheduler,
+    scope: RetryScope,
+    query: Arc<dyn Fn(Option<QueryPosition>) -> Query + Send + Sync>,
 }
 
 impl QueryWatch {
-    pub(super) fn new(source: QuerySource, data: &[u8]) -> QueryWatch {
-        let scheduler = match &source {
-            QuerySource::Group(group) => group.scheduler(),
-            QuerySource::Client(client, _) => client.state().router.scheduler().clone(),
-        };
+    /// `query` has no timeout, since the end of a wait would wake an idle group.
+    pub(crate) fn new<F: Future<Output = Result<QueryAnswer>> + Send + 'static>(
+        scheduler: Scheduler,
+        scope: RetryScope,
+        query: impl Fn(Option<QueryPosition>) -> F + Send + Sync + 'static,
+    ) -> QueryWatch {
+        let query = Arc::new(move |after| Box::pin(query(after)) as Query);
         QueryWatch {
-            source,
-            scheduler,
-            data: Bytes::copy_from_slice(data),
+            source: QuerySource { scheduler, scope, query },
             last: None,
             next: None,
             canceller: Canceller::new(),
@@ -77,7 +73,7 @@ impl QueryWatch {
     internal! {
         /// For bindings, which wait for its answers.
         fn scheduler(&self) -> Scheduler {
-            self.scheduler.clone()
+            self.source.scheduler.clone()
         }
     }
 
@@ -86,7 +82,7 @@ impl QueryWatch {
         if self.has_ended {
             return None;
         }
-        let call = self.scheduler.0.check_process().and_then(|()| match self.next.take() {
+        let call = self.source.scheduler.0.check_process().and_then(|()| match self.next.take() {
             Some(call) => Ok(call),
             None => self.submit(),
         });
@@ -94,8 +90,9 @@ impl QueryWatch {
     }
 
     fn submit(&self) -> Result<InFlight<QueryAnswer>> {
-        let next = self.source.clone().next_answer(self.data.clone(), self.last.clone());
-        let call = Pending::with_limits(|limits| self.scheduler.spawn(limits.unless_ended(next)));
+        let next = self.source.clone().next_answer(self.last.clone());
+        let scheduler = &self.source.scheduler;
+        let call = Pending::with_limits(|limits| scheduler.spawn(limits.unless_ended(next)));
         call.cancelled_by(self.canceller.clone()).submit()
     }
 
@@ -109,46 +106,25 @@ impl QueryWatch {
 }
 
 impl QuerySource {
-    async fn next_answer(self, data: Bytes, last: Option<QueryAnswer>) -> Result<QueryAnswer> {
+    async fn next_answer(self, last: Option<QueryAnswer>) -> Result<QueryAnswer> {
+        let QuerySource { scheduler, scope, query } = self;
+        let mut attempts = Attempts::new(CallKind::Query, scope, scheduler.now(), Duration::MAX);
         let mut after = last.as_ref().map(QueryPosition::from);
         loop {
-            match self.query(data.clone(), after).await {
+            let error = match query(after.take()).await {
                 Ok(answer) if last.as_ref().is_some_and(|it| it.result == answer.result) => {
                     after = Some(QueryPosition::from(&answer));
+                    continue;
                 }
                 Ok(answer) => return Ok(answer),
-                Err(error) => {
-                    self.pause_after(error, last.is_some()).await?;
-                    // The group may return from older directories, with the same formation.
-                    after = None;
+                // A group that has answered before is missing for a while when it is restored.
+                Err(error) if error.code == Code::GroupNotFound && last.is_some() => {
+                    Error { code: Code::Unreachable, ..error }
                 }
-            }
-        }
-    }
-
-    /// It has no timeout, since the end of a wait would wake an idle group.
-    async fn query(&self, data: Bytes, after: Option<QueryPosition>) -> Result<QueryAnswer> {
-        match self {
-            QuerySource::Group(group) => group.run_query(data, after, Duration::MAX).await,
-            QuerySource::Client(client, group_id) => {
-                client.state().query(*group_id, data, after, Duration::MAX).await
-            }
-        }
-    }
-
-    /// Returns an error that ends the watch. A group that has answered before is missing for a
-    /// while when it is restored.
-    async fn pause_after(&self, error: Error, has_answered: bool) -> Result<()> {
-        match self {
-            QuerySource::Group(group) if error.retriable() => {
-                group.scheduler().sleep(RETRY_PAUSE).await
-            }
-            QuerySource::Client(client, _)
-                if may_pass(&error) || has_answered && error.code == Code::GroupNotFound =>
-            {
-                client.state().router.sleep(RETRY_PAUSE).await
-            }
-            _ => Err(error),
+                Err(error) => error,
+            };
+            // The next query does not wait: the group may return from older directories.
+            attempts.retry(&scheduler, error).await?;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, poll_fn};
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
@@ -13,20 +13,25 @@ use futures_channel::oneshot;
 
 use super::link::{ControlLink, LinkOutbox, Order, OutboxPosition, Priority};
 use super::messages::{ControlAnswer, ControlRequest, GO_AWAY, decode, encode, gone_away};
-use crate::api::scheduler::Scheduler;
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
-use crate::runtime::{PollSource, Poller};
+use crate::runtime::{LoopCommand, NodeHandle, PollSource, Poller};
+use crate::task::scheduler::Scheduler;
+use crate::task::{expire, first};
+use crate::transport::DialRequest;
 use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
+use crate::wire::ConnectionIntent;
 
-pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
+pub(crate) const REQUEST_BYTES_MAX: usize = 64 << 20;
 const ANSWER_BYTES_MAX: usize = 2_000 << 20;
 
 const CONNECTION_ENDED: &str = "the connection to the process that runs the node has ended";
 
 /// Dropping it ends the connection.
-pub(super) struct ControlCaller(Arc<CallerState>);
+pub(crate) struct ControlCaller(Arc<CallerState>);
 
 struct CallerState {
     outbox: Arc<LinkOutbox>,
@@ -199,7 +204,7 @@ impl CallerState {
 }
 
 /// A request in flight. Dropping it cancels the request.
-pub(super) struct RemoteCall {
+pub(crate) struct RemoteCall {
     id: u64,
     position: OutboxPosition,
     answer: oneshot::Receiver<Bytes>,
@@ -243,7 +248,8 @@ struct CallerSource {
 impl PollSource for CallerSource {
     fn poll(&mut self) -> bool {
         let mut answers = Vec::new();
-        let arrived = self.link.send().and(self.link.receive(&mut answers));
+        // A request that is written to a connection which has already ended would count as sent.
+        let arrived = self.link.receive(&mut answers).and_then(|it| self.link.send().and(Ok(it)));
         self.shared.arrivals.fetch_add(matches!(arrived, Ok(true)).into(), Ordering::Relaxed);
         for (id, answer) in answers {
             if id == GO_AWAY {
@@ -268,29 +274,20 @@ impl Drop for CallerSource {
     }
 }
 
-/// The output of the future that is ready first.
-pub(in crate::api) async fn first<T>(
-    one: impl Future<Output = T>,
-    other: impl Future<Output = T>,
-) -> T {
-    let mut one = pin!(one);
-    let mut other = pin!(other);
-    poll_fn(|context| match one.as_mut().poll(context) {
-        Poll::Pending => other.as_mut().poll(context),
-        ready => ready,
-    })
-    .await
-}
-
-/// Fails with `error` after `timeout`.
-pub(in crate::api) async fn expire<T>(
+pub async fn dial_node(
+    node: &NodeHandle,
     scheduler: &Scheduler,
+    (node_id, address): (NodeId, &str),
     timeout: Duration,
-    error: Error,
-) -> Result<T> {
-    scheduler.sleep(timeout).await.and(Err(error))
+) -> Result<ControlCaller> {
+    let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
+    let dial = DialRequest::new(expected, ConnectionIntent::Control, vec![address.to_string()]);
+    node.command(LoopCommand::Dial(dial.clone()))?;
+    let late = expire(scheduler, timeout, dial.timed_out());
+    let (stream, _) = first(poll_fn(|context| dial.poll_result(context)), late).await?;
+    ControlCaller::new(node.control().poller(), stream)
 }
 
-pub(super) fn with_unknown_outcome(error: Error) -> Error {
+pub(crate) fn with_unknown_outcome(error: Error) -> Error {
     Error { outcome: Outcome::Unknown, ..error }
 }

@@ -36,15 +36,15 @@ struct CancelState {
 /// [`Pending::with_limits`](crate::Pending::with_limits).
 #[derive(Debug, Default)]
 pub struct CallLimits {
-    pub(super) timeout: Option<Duration>,
-    pub(super) canceller: Option<Canceller>,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) canceller: Option<Canceller>,
 }
 
 /// Says what a call was waiting for when it timed out.
-pub(super) type TimeoutReason = Box<dyn FnOnce() -> String + Send>;
+pub(crate) type TimeoutReason = Box<dyn FnOnce() -> String + Send>;
 
 impl Canceller {
-    pub(super) fn new() -> Canceller {
+    pub(crate) fn new() -> Canceller {
         Canceller { state: Arc::default(), fork_generation: fork_generation() }
     }
 
@@ -58,7 +58,7 @@ impl Canceller {
     }
 
     /// Fails the call after `timeout`, unless the result is dropped first.
-    pub(super) fn expire_after(
+    pub(crate) fn expire_after(
         &self,
         timeout: Duration,
         reason: TimeoutReason,
@@ -75,19 +75,19 @@ impl Canceller {
     }
 
     /// Refuses a call that was cancelled before it was submitted.
-    pub(super) fn check(&self) -> Result<()> {
+    pub(crate) fn check(&self) -> Result<()> {
         match self.state.lock().error.clone() {
             Some(error) => Err(Error { outcome: Outcome::Rejected, ..error }),
             None => Ok(()),
         }
     }
 
-    pub(super) fn delivery_timers(&self) -> Option<Weak<Timers>> {
+    pub(crate) fn delivery_timers(&self) -> Option<Weak<Timers>> {
         self.state.lock().delivery_timers.clone()
     }
 
     /// Calls `fail` when the call is ended, or at once if that has happened.
-    pub(super) fn on_end(&self, fail: Box<dyn FnOnce(Error) + Send>) {
+    pub(crate) fn on_end(&self, fail: Box<dyn FnOnce(Error) + Send>) {
         let mut state = self.state.lock();
         let Some(error) = state.error.clone() else { return state.fail = Some(fail) };
         drop(state);
@@ -138,11 +138,11 @@ impl CallLimits {
     }
 
     /// Is set when the call is ended early.
-    pub(super) fn cancellation(&self) -> Cancellation {
+    pub(crate) fn cancellation(&self) -> Cancellation {
         self.canceller.as_ref().map(|it| it.state.lock().cancellation.clone()).unwrap_or_default()
     }
 
-    pub(super) fn set_delivery_timers(&self, delivery_timers: &Arc<Timers>) {
+    pub(crate) fn set_delivery_timers(&self, delivery_timers: &Arc<Timers>) {
         if let Some(canceller) = &self.canceller {
             canceller.state.lock().delivery_timers = Some(Arc::downgrade(delivery_timers));
         }

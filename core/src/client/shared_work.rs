@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use futures_channel::oneshot;
 
-use crate::api::scheduler;
 use crate::os::lock::Mutex;
+use crate::task::scheduler;
 use crate::types::error::{Code, Error, Result};
 
 pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(200);

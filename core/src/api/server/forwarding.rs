@@ -2,22 +2,19 @@
 //! leads has done nothing, so the command then waits for the next one. A command for a named node
 //! gets one attempt.
 
-use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::caller::{ControlCaller, expire, first};
-use super::link::Priority;
-use super::messages::{ControlAnswer, ControlRequest, GroupCommand};
 use crate::api::group::Group;
-use crate::api::scheduler::Scheduler;
-use crate::runtime::{LoopCommand, NodeHandle};
-use crate::transport::DialRequest;
+use crate::control::caller::{ControlCaller, dial_node};
+use crate::control::link::Priority;
+use crate::control::messages::{ControlAnswer, ControlRequest, GroupCommand};
+use crate::runtime::NodeHandle;
+use crate::task::first;
+use crate::task::scheduler::Scheduler;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
-use crate::types::ids::{NodeId, Term, Uuid};
-use crate::types::message::PeerIdentity;
+use crate::types::ids::{NodeId, Term};
 use crate::types::status::{GroupStatus, Role};
-use crate::wire::ConnectionIntent;
 
 /// How long a node waits for its leader's view of a group, before it shows its own.
 pub(super) const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,25 +50,11 @@ pub(super) async fn forward_to_node(
     node.timers().start()?;
     let scheduler = Scheduler::of(node.timers().clone());
     let answer = async {
-        let caller = dial(node, &scheduler, (node_id, address), SILENCE_MAX).await?;
+        let caller = dial_node(node, &scheduler, (node_id, address), SILENCE_MAX).await?;
         caller.ask(request, &scheduler, SILENCE_MAX).await
     };
     let explain = |it: Error| Error { message: format!("node {node_id}: {}", it.message), ..it };
     answer.await.map_err(explain)
-}
-
-pub(super) async fn dial(
-    node: &NodeHandle,
-    scheduler: &Scheduler,
-    (node_id, address): (NodeId, &str),
-    timeout: Duration,
-) -> Result<ControlCaller> {
-    let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
-    let dial = DialRequest::new(expected, ConnectionIntent::Control, vec![address.to_string()]);
-    node.command(LoopCommand::Dial(dial.clone()))?;
-    let late = expire(scheduler, timeout, dial.timed_out());
-    let (stream, _) = first(poll_fn(|context| dial.poll_result(context)), late).await?;
-    ControlCaller::new(node.control().poller(), stream)
 }
 
 /// A leader whose state machine has failed has the role `Stopped`.
@@ -160,7 +143,7 @@ impl Forwarder<'_> {
                 }
             }
         };
-        let dialed = dial(self.node, &self.scheduler, (*node_id, address), SILENCE_MAX);
+        let dialed = dial_node(self.node, &self.scheduler, (*node_id, address), SILENCE_MAX);
         first(dialed, superseded).await.map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {error}"),
             ..error

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::history::GroupHistory;
 use crate::backup::Backup;
 use crate::diagnostics::overview::GroupCounts;
 use crate::runtime::{ClientFitness, PastEvent};
@@ -21,12 +20,12 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Index, NodeId, Term, Uuid};
 use crate::types::message::{Completion, PeerIdentity};
 use crate::types::proposal::EntryKey;
-use crate::types::query::{QueryAnswer, QueryPosition};
+use crate::types::query::QueryPosition;
 use crate::types::status::{GroupStatus, Health, Member, NodeStatus};
 
 /// The id of the message with which a node says that it starts no further request of a connection,
 /// like the GOAWAY of HTTP/2. It lists the ids of those that it has started, and not yet answered.
-pub(super) const GO_AWAY: u64 = 0;
+pub(crate) const GO_AWAY: u64 = 0;
 
 /// What a node can be asked. The answer is `Done`, unless another one is named.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -98,7 +97,7 @@ pub enum ControlRequest {
         group_id: Option<GroupId>,
         call: ArchiveCall,
     },
-    /// `Location`.
+    /// Refused: see [`retired`].
     Locate(GroupId),
     /// `Bytes`, or `Elsewhere` unless this node has a replica of this generation that is as fit.
     ToGroup {
@@ -109,7 +108,7 @@ pub enum ControlRequest {
     },
     /// `HeldId`.
     HeldId(GroupId),
-    /// `History`. It replaces `Locate`, which is all that 1.0.0-rc.1 knows.
+    /// `History`.
     LocateHistory(GroupId),
     /// Like `ToGroup`, for a replica of this formation: `Applied`, or `Elsewhere`.
     ToFormation {
@@ -130,14 +129,15 @@ pub enum ControlRequest {
 /// What a client asks of any member of a group, mostly with a timeout.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum GroupCall {
+    /// Refused, like the next: see [`retired`].
     Propose(Bytes, Duration),
     Query(Bytes, Duration),
     Change(Vec<Change>, Duration),
     /// For a private state machine: the name of its handler, and the request.
     Handler(String, Bytes),
-    /// Its result is an encoded [`ProposalAnswer`]. 1.0.0-rc.1 knows only `Propose`.
+    /// Its result is an encoded [`ProposalAnswer`].
     ProposeWith(ProposalRequest, Duration),
-    /// Its result is an encoded [`QueryAnswer`]. 1.0.0-rc.1 knows only `Query`.
+    /// Its result is an encoded [`QueryAnswer`](crate::QueryAnswer).
     IndexedQuery(Bytes, Duration),
     /// The wait of a query with `after`, for at most this long. Its result is empty.
     AwaitChange(QueryPosition, Duration),
@@ -148,29 +148,11 @@ pub enum GroupCall {
     ProposeAgain(ProposalRequest, u8, Duration),
 }
 
-/// Turns the answer to an older call into that of the call that has replaced it.
-type UpgradeAnswer = fn(Bytes) -> Bytes;
-
 impl GroupCall {
-    /// The same call for a node of an earlier release, if that can serve it.
-    pub(super) fn older_form(&self) -> Option<(GroupCall, UpgradeAnswer)> {
-        match self {
-            GroupCall::ProposeWith(
-                ProposalRequest { data, expected_term: None, key: None },
-                timeout,
-            ) => {
-                let upgrade = |result| encode(&ProposalAnswer { index: 0, term: 0, result });
-                Some((GroupCall::Propose(data.clone(), *timeout), upgrade))
-            }
-            GroupCall::ProposeAgain(request, _, timeout) => {
-                Some((GroupCall::ProposeWith(request.clone(), *timeout), std::convert::identity))
-            }
-            GroupCall::IndexedQuery(data, timeout) => {
-                let upgrade = |result| encode(&QueryAnswer { result, ..QueryAnswer::default() });
-                Some((GroupCall::Query(data.clone(), *timeout), upgrade))
-            }
-            _ => None,
-        }
+    /// The same call for a node of 1.0.0-rc.2, if that needs another.
+    pub(crate) fn first_form(&self) -> Option<GroupCall> {
+        let GroupCall::ProposeAgain(request, _, timeout) = self else { return None };
+        Some(GroupCall::ProposeWith(request.clone(), *timeout))
     }
 }
 
@@ -191,11 +173,11 @@ pub struct ProposalAnswer {
 }
 
 impl ProposalAnswer {
-    pub(in crate::api) fn encode(Completion { index, term, result }: Completion) -> Bytes {
+    pub(crate) fn encode(Completion { index, term, result }: Completion) -> Bytes {
         encode(&ProposalAnswer { index, term, result })
     }
 
-    pub(in crate::api) fn decode(answer: &[u8]) -> Result<Completion> {
+    pub(crate) fn decode(answer: &[u8]) -> Result<Completion> {
         let ProposalAnswer { index, term, result } = decode(answer, Outcome::Unknown)?;
         Ok(Completion { index, term, result })
     }
@@ -203,7 +185,7 @@ impl ProposalAnswer {
 
 impl ControlRequest {
     /// The lowest role that may ask for it. A handler decides on its own requests.
-    pub(super) fn role(&self) -> ClientRole {
+    pub(crate) fn role(&self) -> ClientRole {
         use ControlRequest::{
             Call, Events, FindHandler, Groups, Metrics, Node, Ping, Summary, ToLeader,
         };
@@ -283,7 +265,8 @@ pub enum ControlAnswer {
     Names(Vec<String>),
     Object(Option<Bytes>),
     Hosted(HostedReplicas),
-    Location(GroupLocation),
+    /// It only keeps the positions of the others.
+    Location,
     Elsewhere,
     HeldId(HeldId),
     History(Box<HistoryLocation>),
@@ -308,6 +291,23 @@ pub struct HistoryLocation {
     pub node_id: NodeId,
     /// `None` unless the group has formed on the node, and its replica there may serve again.
     pub history: Option<GroupHistory>,
+}
+
+/// One history of a group id, as one replica knows it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct GroupHistory {
+    pub formation: Uuid,
+    pub generation: Generation,
+    /// How many recoveries have led to it.
+    pub recoveries: u64,
+    /// 0 unless the replica serves.
+    pub applied_index: Index,
+    /// The end of the replica's log. 0 unless the replica is open.
+    pub last_index: Index,
+    /// With their addresses.
+    pub voters: BTreeMap<NodeId, String>,
+    /// Those of all members. They begin with the time at which each directory was created.
+    pub incarnations: Vec<Uuid>,
 }
 
 /// What a node holds under a group id.
@@ -373,21 +373,27 @@ pub struct NodeSummary {
     pub needing_count: u64,
 }
 
-pub(super) fn encode(message: &impl Serialize) -> Bytes {
+pub(crate) fn encode(message: &impl Serialize) -> Bytes {
     postcard::to_vec(message).expect("all lengths are known, and a Vec takes any").into()
 }
 
 /// `outcome` is that of the call, if the bytes are not exactly one message.
-pub(in crate::api) fn decode<T: DeserializeOwned>(bytes: &[u8], outcome: Outcome) -> Result<T> {
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], outcome: Outcome) -> Result<T> {
     postcard::from_bytes_exact(bytes).map_err(|_| Error { outcome, ..other_version() })
 }
 
 /// The error of a request that a node does not start, because of [`GO_AWAY`].
-pub(super) fn gone_away() -> Error {
+pub(crate) fn gone_away() -> Error {
     Error::rejected(Code::Unreachable, "the node is closing, or ends this connection")
 }
 
-pub(super) fn other_version() -> Error {
+/// The answer to a request that only 1.0.0-rc.1 sends.
+pub(crate) fn retired() -> Error {
+    let message = "this client has libraft 1.0.0-rc.1, which the node no longer serves: upgrade it";
+    Error::rejected(Code::Unsupported, message)
+}
+
+pub(crate) fn other_version() -> Error {
     let message = "a control message is not understood: use the same version of libraft at both \
                    ends of the connection";
     Error::unknown(Code::NewerFormat, message)

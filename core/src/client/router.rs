@@ -7,25 +7,29 @@ use std::future::{Future, pending};
 use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::caller::{expire, first, with_unknown_outcome};
-use super::connections::Connections;
+use super::attempts::CallKind;
+use super::connections::{Connections, OwnNode};
 use super::endpoints::{ANSWER_TIMEOUT, Endpoints, Network, Tcp};
-use super::history::{GroupHistory, SeenHistories};
-use super::link::Priority;
-use super::messages::{
-    ControlAnswer, ControlRequest, GroupCall, GroupCommand, GroupDetails, other_version,
-};
+use super::history::SeenHistories;
 use super::race::{LastErrors, Race};
 use super::search::{FoundMember, search};
 use super::shared_work::SharedRuns;
-use crate::api::scheduler::{self, FOREVER, Scheduler};
+use crate::control::caller::with_unknown_outcome;
+use crate::control::link::Priority;
+use crate::control::messages::{
+    ControlAnswer, ControlRequest, GroupCall, GroupCommand, GroupDetails, GroupHistory,
+    other_version,
+};
 use crate::os::lock::Mutex;
-use crate::runtime::{ClientFitness, NodeHandle, Poller};
+use crate::runtime::{ClientFitness, Poller};
+use crate::task::scheduler::{self, FOREVER, Scheduler};
+use crate::task::{expire, first};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::message::PeerIdentity;
@@ -42,6 +46,9 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 /// A member gives up earlier than its client, so that its reason arrives in time: by a quarter of
 /// the timeout, up to this.
 const ANSWER_MARGIN_MAX: Duration = Duration::from_secs(1);
+/// For the calls of one client, each with about what its task takes.
+const PENDING_BYTES_MAX: usize = 128 << 20;
+const CALL_OVERHEAD_BYTES: usize = 2 << 10;
 
 /// The part of a [`Client`](crate::Client) that makes single attempts. The client of a
 /// [private](crate::Machine::private) state machine, such as the store, is built on it.
@@ -57,6 +64,16 @@ struct RouterState {
     problems: Arc<SharedRuns<(GroupId, PeerIdentity), Option<Error>>>,
     /// Of the groups that have no member that is ready.
     last_errors: Mutex<BTreeMap<GroupId, LastErrors>>,
+    pending_bytes: AtomicUsize,
+}
+
+/// Counts as a pending call, until it is dropped.
+struct CallPermit<'a>(&'a AtomicUsize, usize);
+
+impl Drop for CallPermit<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(self.1, Ordering::Relaxed);
+    }
 }
 
 /// What the last search for a group has found.
@@ -84,24 +101,8 @@ struct SearchResult {
     last_errors: LastErrors,
 }
 
-/// How a [`Router`] treats a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CallKind {
-    /// A second attempt is safe only if the first was rejected.
-    Once,
-    /// A second attempt is safe although the first may have had an effect.
-    Repeatable,
-    /// It has no effect, and may just be slow on every member. So its first attempt continues
-    /// beside a second one.
-    Query,
-    /// Repeatable, and overtakes the requests that wait to be sent.
-    Urgent,
-    /// Urgent, and meant to take long, so that a late answer is no sign of trouble.
-    LongPoll,
-}
-
 /// What the attempts of one call share.
-pub(in crate::api) struct RoutedCall<'a> {
+pub(crate) struct RoutedCall<'a> {
     pub group_id: GroupId,
     pub end: Instant,
     pub kind: CallKind,
@@ -111,10 +112,10 @@ pub(in crate::api) struct RoutedCall<'a> {
 }
 
 /// Makes the request of an attempt, from the time that the member has.
-pub(in crate::api) type MakeCall<'a> = dyn Fn(Duration) -> GroupCall + Sync + 'a;
+pub(crate) type MakeCall<'a> = dyn Fn(Duration) -> GroupCall + Sync + 'a;
 
 /// The part of a timeout after which there is still time to answer.
-pub(in crate::api) fn shortly_before(timeout: Duration) -> Duration {
+pub(crate) fn shortly_before(timeout: Duration) -> Duration {
     timeout - (timeout / 4).min(ANSWER_MARGIN_MAX)
 }
 
@@ -136,23 +137,19 @@ impl Router {
     }
 
     /// A client of the node in `directory`, and of no other. Returns at once.
-    pub(in crate::api) fn of_directory(
-        scheduler: &Scheduler,
-        directory: PathBuf,
-    ) -> Result<Router> {
+    pub(crate) fn of_directory(scheduler: &Scheduler, directory: PathBuf) -> Result<Router> {
         let poller = Arc::<Poller>::default();
         poller.start(&scheduler.0.system)?;
         Ok(Router::over(Connections::of_directory(scheduler.clone(), poller, directory)))
     }
 
-    /// A client in the process of a node, whose threads it shares.
-    pub fn beside(
-        node: &crate::Node,
+    /// A client in the process of a node, with that node's threads.
+    pub(crate) fn beside(
+        scheduler: Scheduler,
+        network: (Box<dyn Network>, Arc<Poller>),
         endpoints: Endpoints,
-        network: Box<dyn Network>,
-    ) -> Result<Router> {
-        let network = (network, node.inner.handle.control().poller().clone());
-        Ok(Router::of_client(Connections::of_client(node.scheduler()?, network, endpoints, 0)))
+    ) -> Router {
+        Router::of_client(Connections::of_client(scheduler, network, endpoints, 0))
     }
 
     fn of_client(connections: Arc<Connections>) -> Router {
@@ -162,7 +159,7 @@ impl Router {
     }
 
     /// It connects as this node, and learns the others from it.
-    pub(in crate::api) fn of_node(scheduler: Scheduler, node: Arc<NodeHandle>) -> Router {
+    pub(crate) fn of_node(scheduler: Scheduler, node: OwnNode) -> Router {
         Router::over(Connections::of_node(scheduler, node))
     }
 
@@ -173,6 +170,7 @@ impl Router {
             searches: Arc::default(),
             problems: Arc::default(),
             last_errors: Mutex::default(),
+            pending_bytes: AtomicUsize::new(0),
         }))
     }
 
@@ -228,6 +226,19 @@ impl Router {
             .await
     }
 
+    /// Counts a call with a request of this size, for as long as the result is kept.
+    ///
+    /// **Errors**: `Busy` if too many are pending.
+    pub fn admit(&self, bytes: usize) -> Result<impl Drop + '_> {
+        // If the call is refused, dropping this gives its bytes back.
+        let permit = CallPermit(&self.0.pending_bytes, bytes + CALL_OVERHEAD_BYTES);
+        if permit.0.fetch_add(permit.1, Ordering::Relaxed) >= PENDING_BYTES_MAX {
+            let message = "the client has too many pending calls: wait for some to complete";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        Ok(permit)
+    }
+
     /// The number of the history that the client follows: how many of this group id it has left.
     pub fn history(&self, group_id: GroupId) -> u64 {
         self.0.routes.lock().get(&group_id).map_or(0, |route| route.seen.number())
@@ -243,24 +254,24 @@ impl Router {
 }
 
 impl Router {
-    pub(in crate::api) fn scheduler(&self) -> &Scheduler {
+    pub(crate) fn scheduler(&self) -> &Scheduler {
         &self.0.connections.scheduler
     }
 
-    pub(in crate::api) fn end_after(&self, timeout: Duration) -> Instant {
+    pub(crate) fn end_after(&self, timeout: Duration) -> Instant {
         self.scheduler().now() + timeout.min(FOREVER)
     }
 
-    pub(in crate::api) fn left(&self, end: Instant) -> Duration {
+    pub(crate) fn left(&self, end: Instant) -> Duration {
         end.saturating_duration_since(self.scheduler().now())
     }
 
     /// **Errors**: `Closed`.
-    pub(in crate::api) async fn sleep(&self, length: Duration) -> Result<()> {
+    pub(crate) async fn sleep(&self, length: Duration) -> Result<()> {
         self.0.sleep(length).await
     }
 
-    pub(in crate::api) async fn attempt(
+    pub(crate) async fn attempt(
         &self,
         routed_call: &RoutedCall<'_>,
         call: &MakeCall<'_>,
@@ -287,11 +298,7 @@ impl Router {
     }
 
     /// The group as its leader sees it, or else as the fittest member does.
-    pub(in crate::api) async fn view(
-        &self,
-        group_id: GroupId,
-        end: Instant,
-    ) -> Result<GroupDetails> {
+    pub(crate) async fn view(&self, group_id: GroupId, end: Instant) -> Result<GroupDetails> {
         let history = &OnceLock::new();
         let routed_call = RoutedCall { group_id, end, kind: CallKind::Repeatable, history };
         let (_, member) = Box::pin(self.find(&routed_call)).await?;
@@ -307,10 +314,7 @@ impl Router {
 
     /// An index that the call's history has committed, and that was recent a moment ago if a
     /// member serves.
-    pub(in crate::api) async fn committed_index(
-        &self,
-        routed_call: &RoutedCall<'_>,
-    ) -> Result<Index> {
+    pub(crate) async fn committed_index(&self, routed_call: &RoutedCall<'_>) -> Result<Index> {
         let group_id = routed_call.group_id;
         let now = self.scheduler().now();
         let is_recent = |route: &GroupRoute| now < route.seen_at + PROBE_INTERVAL;
@@ -325,7 +329,7 @@ impl Router {
 
     /// The number of the history that the client follows. **Errors**: `Busy` unless that is
     /// `formation`.
-    pub(in crate::api) fn history_of(&self, group_id: GroupId, formation: Uuid) -> Result<u64> {
+    pub(crate) fn history_of(&self, group_id: GroupId, formation: Uuid) -> Result<u64> {
         let routes = self.0.routes.lock();
         match routes.get(&group_id).map(|route| &route.seen) {
             Some(seen) if seen.last().is_some_and(|it| it.formation == formation) => {
@@ -380,27 +384,29 @@ impl Router {
         let left = self.left(routed_call.end);
         let FoundMember { generation, fitness, .. } = **member;
         let call = make_call(shortly_before(left));
-        let request = |call| match member.history.as_ref().filter(|it| !it.formation.is_nil()) {
+        let request = |call| match member.history.as_ref() {
             Some(&GroupHistory { formation, .. }) => {
                 ControlRequest::ToFormation { group_id, formation, fitness, call }
             }
             None => ControlRequest::ToGroup { group_id, generation, fitness, call },
         };
-        let is_urgent = matches!(routed_call.kind, CallKind::Urgent | CallKind::LongPoll);
+        let is_urgent = matches!(
+            routed_call.kind,
+            CallKind::Urgent | CallKind::UrgentRead | CallKind::LongPoll
+        );
         let priority = if is_urgent { Priority::Urgent } else { Priority::Ordinary };
         let mut answer = pin!(async {
-            let older = call.older_form();
-            let answer = member.connection.ask(request(call), priority).await;
+            let first_form = call.first_form();
+            let mut answer = member.connection.ask(request(call), priority).await;
             let is_not_understood = |error: &Error| {
                 error.code == Code::NewerFormat && error.outcome == Outcome::Rejected
             };
-            match older {
-                Some((older, upgrade)) if answer.as_ref().is_err_and(is_not_understood) => {
-                    let answer = Box::pin(member.connection.ask(request(older), priority)).await;
-                    Some(self.accept(answer, member, (group_id, history))?.map(upgrade))
-                }
-                _ => self.accept(answer, member, (group_id, history)),
+            if let Some(call) = first_form
+                && answer.as_ref().is_err_and(is_not_understood)
+            {
+                answer = Box::pin(member.connection.ask(request(call), priority)).await;
             }
+            self.accept(answer, member, (group_id, history))
         });
         let superseded = async { Err(self.watch(member, routed_call).await) };
         let superseded = match first(async { Ok(answer.as_mut().await) }, superseded).await {
@@ -454,6 +460,10 @@ impl Router {
             }
             Ok(ControlAnswer::Bytes(answer)) => Ok(answer),
             Ok(_) => Err(other_version()),
+            // Another member may serve, or another process of that node.
+            Err(error) if matches!(error.code, Code::Closed | Code::Stopped) => {
+                Err(Error { code: Code::Unreachable, ..error })
+            }
             Err(error) => Err(error),
         })
     }

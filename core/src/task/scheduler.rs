@@ -20,7 +20,7 @@ use crate::runtime::{Callback, Lane, TimerId, Timers, is_library_thread};
 use crate::types::error::{Code, Error, Result};
 
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
-pub(super) const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
+pub(crate) const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// A clock, timers and an executor for short tasks: see
 /// [`Node::scheduler`](crate::Node::scheduler). Code that takes its time and its threads only from
@@ -38,7 +38,7 @@ pub(super) const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 /// **Threads**: every method may be called from any thread, and none blocks. All clones refer to
 /// the same scheduler.
 #[derive(Clone)]
-pub struct Scheduler(pub(super) Arc<Timers>, Arc<CallCounter>);
+pub struct Scheduler(pub(crate) Arc<Timers>, Arc<CallCounter>);
 
 /// The calls that were made through a scheduler or its clones, until their callbacks have returned.
 #[derive(Default)]
@@ -85,7 +85,7 @@ impl Scheduler {
         Timers::standalone().map(Scheduler::of)
     }
 
-    pub(super) fn of(timers: Arc<Timers>) -> Scheduler {
+    pub(crate) fn of(timers: Arc<Timers>) -> Scheduler {
         Scheduler(timers, Arc::default())
     }
 
@@ -334,7 +334,7 @@ impl<T: Send + 'static> Drop for Completer<T> {
 /// Hides the type of a future, so that the code which runs it exists only once.
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-pub(super) fn start(task: Boxed<()>) {
+pub(crate) fn start(task: Boxed<()>) {
     let (runnable, handle) = async_task::spawn(task, run);
     handle.detach();
     run(runnable);
