@@ -3,23 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use libraft::Change;
-use libraft::internals::control::ControlRequest;
+use libraft::internals::control::{ControlRequest, GroupDetails};
+use libraft::{Change, Member, MemberRole, Role};
 use serde_json::{Value, json};
 
-use crate::ask::{ask, each_group, members_of, submit};
+use crate::ask::{ask, each_group, submit};
 use crate::catalog::client::{CatalogClient, is_on};
 use crate::result::CliResult;
 use crate::target::NodeTarget;
-use crate::text::{number, print_table, text};
+use crate::text::{print_table, shown};
 
 /// How long `drain` waits without `--timeout`.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub fn drain(target: &NodeTarget, timeout: Option<Duration>) -> CliResult<()> {
-    let answer = ask(&target.via, ControlRequest::Drain(timeout.unwrap_or(DRAIN_TIMEOUT)))?;
+    ask(&target.via, ControlRequest::Drain(timeout.unwrap_or(DRAIN_TIMEOUT)))?;
     if target.json {
-        println!("{answer}");
+        println!("{{}}");
     } else {
         println!("the node is drained: it leads no group that has another voter");
     }
@@ -27,38 +27,36 @@ pub fn drain(target: &NodeTarget, timeout: Option<Duration>) -> CliResult<()> {
 }
 
 pub fn undrain(target: &NodeTarget) -> CliResult<()> {
-    let answer = ask(&target.via, ControlRequest::Undrain)?;
+    ask(&target.via, ControlRequest::Undrain)?;
     if target.json {
-        println!("{answer}");
+        println!("{{}}");
     } else {
         println!("the node may lead again");
     }
     Ok(())
 }
 
-/// Changes the groups that have another address for the node. Returns the first group that has the
-/// node, as it was before.
-pub fn set_address(target: &NodeTarget, node: u64, address: &str) -> CliResult<Value> {
+/// Changes the groups that have another address for the node. Returns the former members of the
+/// first group that has the node.
+pub fn set_address(target: &NodeTarget, node: u64, address: &str) -> CliResult<Vec<Member>> {
     let mut first = None;
     let mut count = 0;
     let mut outdated = Vec::new();
     let mut seen = BTreeSet::new();
     let mut unseen = BTreeSet::new();
     for group in each_group(&target.via)? {
-        let group = group?;
-        let status = &group["status"];
-        let is_open = !members_of(&group).is_empty();
-        let ids = if is_open { &mut seen } else { &mut unseen };
-        ids.insert(number(&status["group_id"]));
-        let of_node = || members_of(&group).iter().filter(|member| member["node_id"] == node);
+        let GroupDetails { status, members, .. } = group?;
+        let ids = if members.is_empty() { &mut unseen } else { &mut seen };
+        ids.insert(status.group_id);
+        let of_node = || members.iter().filter(|member| member.node_id == node);
         // Without a leader, this node's copy of the members may be old.
-        if of_node().any(|member| member["address"] != address || status["leader"].is_null()) {
+        if of_node().any(|member| member.address != address || status.leader.is_none()) {
             // Those without a leader come last, because the first failure ends the command.
-            outdated.push((status["leader"].is_null(), number(&status["group_id"])));
+            outdated.push((status.leader.is_none(), status.group_id));
         }
         if of_node().next().is_some() {
             count += 1;
-            first.get_or_insert(group);
+            first.get_or_insert(members);
         }
     }
     let first = first.ok_or_else(|| format!("node {node} is in none of this node's groups"))?;
@@ -110,7 +108,7 @@ pub fn members(target: &NodeTarget) -> CliResult<()> {
     for group in each_group(&target.via)? {
         let group = group?;
         groups += 1;
-        led += u64::from(group["status"]["role"] == "leader");
+        led += u64::from(group.status.role == Role::Leader);
         add(&mut shares, &group);
     }
     if target.json {
@@ -141,23 +139,21 @@ pub fn members(target: &NodeTarget) -> CliResult<()> {
     Ok(())
 }
 
-fn add(shares: &mut BTreeMap<u64, NodeRoles>, group: &Value) {
-    let status = &group["status"];
-    if let Some(leader) = status["leader"]["node_id"].as_u64() {
-        shares.entry(leader).or_default().leads += 1;
+fn add(shares: &mut BTreeMap<u64, NodeRoles>, group: &GroupDetails) {
+    if let Some(leader) = &group.status.leader {
+        shares.entry(leader.node_id).or_default().leads += 1;
     }
-    for member in members_of(group) {
-        let share = shares.entry(number(&member["node_id"])).or_default();
-        if member["role"] == "learner" {
+    for member in &group.members {
+        let share = shares.entry(member.node_id).or_default();
+        if member.role == MemberRole::Learner {
             share.learner_in += 1;
         } else {
             share.voter_in += 1;
         }
-        share.addresses.insert(text(&member["address"]).to_string());
-        let problem = text(&member["problem"]);
-        if !problem.is_empty() {
+        share.addresses.insert(shown(&member.address));
+        if !member.problem.is_empty() {
             share.troubled_in += 1;
-            share.first_problem.get_or_insert((number(&status["group_id"]), problem.to_string()));
+            share.first_problem.get_or_insert((group.status.group_id, shown(&member.problem)));
         }
     }
 }

@@ -1,117 +1,115 @@
-//! Sends requests to a running node.
+//! Sends requests to a running node. Other members supply some strings of an answer, so print each
+//! with `shown`, in a table, or with `print_json`.
 
-use libraft::internals::control::{ControlAnswer, ControlRequest, ControlSession, GroupCommand};
-use libraft::{Change, Store};
-use serde_json::{Value, json};
+use libraft::internals::control::{
+    ControlAnswer, ControlRequest, GroupCommand, GroupDetails, NodeSummary,
+};
+use libraft::{Change, Health, NodeStatus, Store};
+use serde_json::json;
 
-use crate::failure::NodeError;
+use crate::failure::{NodeError, unexpected};
 use crate::result::CliResult;
-use crate::target::GroupTarget;
-use crate::text::{listed, number, shown};
+use crate::target::{GroupTarget, NodeTarget};
+use crate::text::listed;
 use crate::via::{Via, session};
 
-/// Makes one request, and returns the content of its answer as JSON.
-pub fn ask(via: &Via, request: ControlRequest) -> CliResult<Value> {
-    ask_in(&*session(via)?, request)
-}
-
-pub fn ask_in(session: &ControlSession, request: ControlRequest) -> CliResult<Value> {
-    let wants_metrics = matches!(request, ControlRequest::Metrics);
-    let answer = session.ask(request).map_err(NodeError)?;
-    // The metrics are one multi-line string, and contain nothing that a peer supplies.
-    if wants_metrics && let ControlAnswer::Metrics(metrics) = &answer {
-        return Ok(metrics.as_str().into());
-    }
-    let (_, mut content) = variant(serde_json::to_value(answer)?);
-    escape(&mut content);
-    Ok(content)
+pub fn ask(via: &Via, request: ControlRequest) -> CliResult<ControlAnswer> {
+    Ok(session(via)?.ask(request).map_err(NodeError)?)
 }
 
 /// Has the leader of a group execute a command.
-pub fn ask_leader(via: &Via, group_id: u64, command: GroupCommand) -> CliResult<Value> {
+pub fn ask_leader(via: &Via, group_id: u64, command: GroupCommand) -> CliResult<ControlAnswer> {
     ask(via, ControlRequest::ToLeader(group_id, command))
 }
 
 /// Makes a membership change, and waits until it is in effect.
-pub fn submit(via: &Via, group_id: u64, steps: &[Change]) -> CliResult<Value> {
+pub fn submit(via: &Via, group_id: u64, steps: &[Change]) -> CliResult<ControlAnswer> {
     ask(via, ControlRequest::Change { group_id, steps: steps.to_vec() })
 }
 
-/// The name and the content of a value of an enum.
-pub fn variant(value: Value) -> (Value, Value) {
-    let Value::Object(fields) = value else { return (value, json!({})) };
-    fields.into_iter().next().map(|(name, content)| (name.into(), content)).unwrap_or_default()
+/// Prints an answer that names an entry: as JSON, or as the `sentence` about its index.
+pub fn print_entry(
+    target: &NodeTarget,
+    answer: ControlAnswer,
+    sentence: impl FnOnce(u64) -> String,
+) -> CliResult<()> {
+    let ControlAnswer::Entry { index, term } = answer else { return Err(unexpected().into()) };
+    if target.json {
+        println!("{}", json!({ "index": index, "term": term }));
+    } else {
+        println!("{}", sentence(index));
+    }
+    Ok(())
 }
 
-/// The node and its health, with all of its groups.
-pub fn whole_status(via: &Via) -> CliResult<Value> {
-    let mut status = ask(via, ControlRequest::Node)?;
-    status["groups"] = each_group(via)?.collect::<CliResult<_>>()?;
+/// A group as its leader sees it.
+pub fn view(via: &Via, group_id: u64) -> CliResult<GroupDetails> {
+    match ask_leader(via, group_id, GroupCommand::View)? {
+        ControlAnswer::Group(group) => Ok(*group),
+        _ => Err(unexpected().into()),
+    }
+}
+
+pub fn node_and_health(via: &Via) -> CliResult<(NodeStatus, Health)> {
+    match ask(via, ControlRequest::Node)? {
+        ControlAnswer::Node { node, health } => Ok((*node, health)),
+        _ => Err(unexpected().into()),
+    }
+}
+
+/// The node and its health, with at most 16 groups.
+pub fn summary(via: &Via) -> CliResult<NodeSummary> {
+    match ask(via, ControlRequest::Summary)? {
+        ControlAnswer::Summary(summary) => Ok(*summary),
+        _ => Err(unexpected().into()),
+    }
+}
+
+/// The same with all groups and problems. `needing` is empty, and `counts` has only `groups`.
+pub fn whole_status(via: &Via) -> CliResult<NodeSummary> {
+    let (node, health) = node_and_health(via)?;
+    let mut status = NodeSummary {
+        node,
+        problem_count: health.problems.len() as u64,
+        health,
+        counts: Default::default(),
+        groups: each_group(via)?.collect::<CliResult<_>>()?,
+        needing: Vec::new(),
+        needing_count: 0,
+    };
+    status.counts.groups = status.groups.len() as u64;
     Ok(status)
 }
 
-/// The same, with at most 16 groups.
-pub fn summary(via: &Via) -> CliResult<Value> {
-    ask(via, ControlRequest::Summary)
-}
-
 /// All groups of the node. Only one page of them is held at a time.
-pub fn each_group(via: &Via) -> CliResult<impl Iterator<Item = CliResult<Value>>> {
+pub fn each_group(via: &Via) -> CliResult<impl Iterator<Item = CliResult<GroupDetails>>> {
     let session = session(via)?;
     let mut after = None;
     let mut page = Vec::new().into_iter();
     Ok(std::iter::from_fn(move || {
         if page.len() == 0 {
-            page = match ask_in(&session, ControlRequest::Groups { after }) {
-                Ok(Value::Array(groups)) => groups.into_iter(),
-                other => return other.err().map(Err),
+            page = match session.ask(ControlRequest::Groups { after }) {
+                Ok(ControlAnswer::Groups(groups)) => groups.into_iter(),
+                Ok(_) => return Some(Err(unexpected().into())),
+                Err(error) => return Some(Err(NodeError(error).into())),
             };
         }
         let group = page.next()?;
-        after = Some(number(&group["status"]["group_id"]));
+        after = Some(group.status.group_id);
         Some(Ok(group))
     }))
 }
 
-pub fn groups(status: &Value) -> &[Value] {
-    status["groups"].as_array().map_or(&[], |groups| groups)
-}
-
-pub fn members_of(group: &Value) -> &[Value] {
-    group["members"].as_array().map_or(&[], |members| members)
-}
-
-/// How many groups a node runs, of which its summary may list only some.
-pub fn group_count(status: &Value) -> u64 {
-    status["counts"]["groups"].as_u64().unwrap_or(groups(status).len() as u64)
-}
-
-pub fn runs_several_groups(via: &Via) -> CliResult<bool> {
-    Ok(group_count(&summary(via)?) > 1)
-}
-
-/// Escapes every string of an answer for the terminal. Other members supply some of them, or
-/// the whole answer.
-fn escape(value: &mut Value) {
-    match value {
-        Value::String(text) if !is_plain(text) => *text = shown(text),
-        Value::Array(values) => {
-            for value in values.iter_mut() {
-                escape(value);
-            }
-        }
-        Value::Object(fields) => {
-            for field in fields.values_mut() {
-                escape(field);
-            }
-        }
-        _ => {}
+/// The node's metrics in the Prometheus format. They contain nothing that a peer supplies.
+pub fn metrics_text(via: &Via) -> CliResult<String> {
+    match ask(via, ControlRequest::Metrics)? {
+        ControlAnswer::Metrics(text) => Ok(text),
+        _ => Err(unexpected().into()),
     }
 }
 
-/// True of nearly all strings, of which the status of a large node has a million.
-fn is_plain(text: &str) -> bool {
-    text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+pub fn runs_several_groups(via: &Via) -> CliResult<bool> {
+    Ok(summary(via)?.counts.groups > 1)
 }
 
 /// The target group: the only one, if none is named.
@@ -120,9 +118,8 @@ pub fn group_id(target: &GroupTarget) -> CliResult<u64> {
         return Ok(group_id);
     }
     let status = summary(&target.target.via)?;
-    let ids: Vec<u64> =
-        groups(&status).iter().map(|group| number(&group["status"]["group_id"])).collect();
-    let several = match (group_count(&status), &ids[..]) {
+    let ids: Vec<u64> = status.groups.iter().map(|group| group.status.group_id).collect();
+    let several = match (status.counts.groups, &ids[..]) {
         (0, _) => return Err("no group runs on this node".into()),
         (1, [only]) => return Ok(*only),
         (count, _) if count == ids.len() as u64 => format!("the groups {}", listed(&ids)),

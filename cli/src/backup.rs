@@ -11,7 +11,7 @@ use libraft::internals::control::{
 use libraft::{Backup, Code, DirectoryStorage, Error};
 use serde_json::{Value, json};
 
-use crate::ask::{ask, group_id};
+use crate::ask::{ask, group_id, node_and_health, print_entry};
 use crate::backups::json_of;
 use crate::batch;
 use crate::catalog::client::CatalogClient;
@@ -20,19 +20,14 @@ use crate::result::CliResult;
 use crate::status::absolute;
 use crate::target::{GroupTarget, NodeTarget};
 use crate::text::{explain, shown, size, some_of};
-use crate::via::session;
+use crate::via::{Via, session};
 
 /// How many groups are backed up at a time.
 const CONCURRENCY: usize = 4;
 
 pub fn snapshot(group: &GroupTarget) -> CliResult<()> {
     let taken = ask(&group.target.via, ControlRequest::Snapshot(group_id(group)?))?;
-    if group.target.json {
-        println!("{taken}");
-    } else {
-        println!("the state at index {} is saved", taken["index"]);
-    }
-    Ok(())
+    print_entry(&group.target, taken, |index| format!("the state at index {index} is saved"))
 }
 
 pub fn one(group: &GroupTarget, archive: Option<&Path>) -> CliResult<()> {
@@ -52,7 +47,7 @@ pub fn one(group: &GroupTarget, archive: Option<&Path>) -> CliResult<()> {
 pub fn all(target: &NodeTarget, archive: Option<&Path>) -> CliResult<()> {
     let session = session(&target.via)?;
     let directory = archive.map(address_for_node).transpose()?;
-    let ReplicaSurvey { replicas, silent } = survey(&session)?;
+    let ReplicaSurvey { replicas, silent } = survey(&target.via, &session)?;
     let requests = Vec::from_iter(requests(target, replicas, directory)?);
     let mut results = BTreeMap::new();
     let work =
@@ -157,11 +152,8 @@ struct ReplicaSurvey {
 }
 
 /// Asks this node for its replicas, and then each member of a group that an answer names.
-fn survey(session: &ControlSession) -> CliResult<ReplicaSurvey> {
-    let ControlAnswer::Node { node, .. } = session.ask(ControlRequest::Node).map_err(NodeError)?
-    else {
-        return Err(unexpected().into());
-    };
+fn survey(via: &Via, session: &ControlSession) -> CliResult<ReplicaSurvey> {
+    let (node, _) = node_and_health(via)?;
     let mut survey = ReplicaSurvey::default();
     let mut known = BTreeSet::from([node.node_id]);
     let mut waiting = vec![(node.node_id, node.address.clone())];

@@ -8,13 +8,11 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use libraft::backup::{Archive, BackupSpan};
 use libraft::internals::S3_SCHEME;
-use libraft::internals::control::{
-    ArchiveCall, ControlAnswer, ControlRequest, ControlSession, GroupCommand,
-};
+use libraft::internals::control::{ArchiveCall, ControlAnswer, ControlRequest, ControlSession};
 use libraft::{Backup, Code, Error, Storage};
 use serde_json::{Value, json};
 
-use crate::ask::group_id;
+use crate::ask::{group_id, view};
 use crate::catalog::client::CatalogClient;
 use crate::failure::{CheckResult, NodeError, unexpected};
 use crate::keys::BackupKeyArguments;
@@ -276,11 +274,7 @@ fn acknowledge(target: &ArchiveTarget) -> CliResult<()> {
 fn supersede(group: &GroupTarget, yes: bool) -> CliResult<()> {
     let NodeTarget { via, json } = &group.target;
     let group_id = group_id(group)?;
-    let view = ControlRequest::ToLeader(group_id, GroupCommand::View);
-    let ControlAnswer::Group(details) = session(via)?.ask(view).map_err(NodeError)? else {
-        return Err(unexpected().into());
-    };
-    let formation = details.status.formation;
+    let formation = view(via, group_id)?.status.formation;
     let storage = NodeArchive::of_group(via, group_id)?;
     let archive = Archive::new(&storage);
     let newest = archive.formations(group_id)?.pop().map(|(_, newest)| newest);

@@ -15,7 +15,7 @@ use crate::ask::group_id;
 use crate::failure::NodeError;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
-use crate::text::{shown, text};
+use crate::text::shown;
 use crate::via::OF_QUESTIONS;
 
 /// Experimental: call a command or a query of a replicated object, and print its result as JSON
@@ -67,7 +67,8 @@ pub fn run(call: &CallArguments, timeout: Option<Duration>) -> CliResult<()> {
     }
     if fields.contains_key("error") {
         let error = field(&fields, "error");
-        return Err(shown(&format!("{}: {}", text(&error["type"]), text(&error["message"]))).into());
+        let [kind, message] = ["type", "message"].map(|name| error[name].as_str().unwrap_or(""));
+        return Err(shown(&format!("{kind}: {message}")).into());
     }
     let value = fields.get("value").map_or("null", |value| value.get());
     if std::io::stdout().is_terminal() {

@@ -25,6 +25,7 @@ mod bench;
 mod call;
 mod catalog;
 mod disk;
+mod events;
 mod failure;
 mod help;
 mod http;
@@ -123,7 +124,7 @@ fn run(command: CliCommand, timeout: Option<Duration>) -> CliResult<ExitCode> {
         CliCommand::Restore(arguments) => restore::restore(&arguments),
         CliCommand::StartEmpty { group, force, yes } => restore::start_empty(&group, force, yes),
         CliCommand::Metrics(target) => status::metrics(&target),
-        CliCommand::Events { target, follow } => status::events(&target, follow),
+        CliCommand::Events { target, follow } => events::show(&target, follow),
         CliCommand::Inspect(target) => stopped::inspect(&target),
         CliCommand::Verify(target) => stopped::verify(&target),
         CliCommand::Recover(arguments) => recover::run(arguments),

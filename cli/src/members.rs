@@ -4,17 +4,17 @@ use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
-use libraft::internals::control::GroupCommand;
-use libraft::{Change, Code, Uuid};
-use serde_json::Value;
+use libraft::internals::control::{ControlAnswer, GroupCommand, GroupDetails};
+use libraft::{Change, Code, GroupStatus, Member, MemberRole, Role, Uuid};
+use serde_json::json;
 
 use crate::all_groups;
-use crate::ask::{ask_leader, group_id, members_of, runs_several_groups, submit};
+use crate::ask::{ask_leader, group_id, print_entry, runs_several_groups, submit, view};
 use crate::catalog::client::CatalogClient;
-use crate::failure::NodeError;
+use crate::failure::{NodeError, unexpected};
 use crate::result::CliResult;
 use crate::target::GroupTarget;
-use crate::text::{confirm, explain, number, print_table, size, text};
+use crate::text::{confirm, explain, print_json, print_table, shown, size};
 use crate::via::Via;
 
 /// How long `set-address` tries to connect to the new address.
@@ -26,38 +26,31 @@ pub fn show(group: &GroupTarget) -> CliResult<()> {
     }
     let found = of_group(group)?;
     if group.target.json {
-        println!("{found}");
+        print_json(json!(found));
     } else {
         print(&found);
     }
     Ok(())
 }
 
-pub fn of_group(group: &GroupTarget) -> CliResult<Value> {
-    ask_leader(&group.target.via, group_id(group)?, GroupCommand::View)
+pub fn of_group(group: &GroupTarget) -> CliResult<GroupDetails> {
+    view(&group.target.via, group_id(group)?)
 }
 
-pub fn print(group: &Value) {
-    let status = &group["status"];
-    let members = members_of(group);
-    let leads = status["role"] == "leader";
-    if leads {
-        let leader = &status["leader"]["node_id"];
-        let tolerated = failures_tolerated(status);
-        println!(
-            "group {}, led by node {leader}; voters that may still fail: {tolerated}",
-            status["group_id"]
-        );
-    } else {
-        let why = match &status["leader"]["node_id"] {
-            Value::Null => "this node knows no leader".to_string(),
-            _ if !status["failure"].is_null() => "it is out of service on this node".to_string(),
-            _ => "the node that it knew as the leader has not answered".to_string(),
-        };
-        println!("group {}, without each member's progress: {why}", status["group_id"]);
+pub fn print(group: &GroupDetails) {
+    let GroupDetails { status, members, .. } = group;
+    let group_id = status.group_id;
+    let why_unknown = |why| println!("group {group_id}, without each member's progress: {why}");
+    match &status.leader {
+        None => why_unknown("this node knows no leader"),
+        Some(leader) if status.role == Role::Leader => println!(
+            "group {group_id}, led by node {}; voters that may still fail: {}",
+            leader.node_id, status.failures_tolerated
+        ),
+        Some(_) if status.failure.is_some() => why_unknown("it is out of service on this node"),
+        Some(_) => why_unknown("the node that it knew as the leader has not answered"),
     }
-    let last_index = number(&status["last_index"]);
-    let have_texts = members.iter().any(|member| !text(&member["text"]).is_empty());
+    let have_texts = members.iter().any(|member| !member.text.is_empty());
     let names =
         ["NODE", "ROLE", "NOT RECEIVED", "NOT APPLIED", "LAST HEARD", "SNAPSHOT", "ADDRESS"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
@@ -65,39 +58,9 @@ pub fn print(group: &Value) {
         rows[0].push("SAYS".to_string());
     }
     for member in members {
-        let is_leader = leads && member["node_id"] == status["leader"]["node_id"];
-        let behind = |index: &Value| {
-            if leads {
-                last_index.saturating_sub(number(index)).to_string()
-            } else {
-                "-".to_string()
-            }
-        };
-        let sent = number(&member["sent_snapshot_bytes"]);
-        let total = number(&member["sent_snapshot_total_bytes"]);
-        let is_unknown = member["feature_level"] == 0 && member["match_index"] == 0;
-        let mut row = vec![
-            member["node_id"].to_string(),
-            match text(&member["problem"]) {
-                "" => role_of(member).to_string(),
-                _ => format!("{}*", role_of(member)),
-            },
-            behind(&member["match_index"]),
-            behind(&member["applied_index"]),
-            match (leads, is_leader) {
-                (true, false) if is_unknown => "not yet".to_string(),
-                (true, false) => format!("{} ms ago", member["last_contact_ms"]),
-                _ => "-".to_string(),
-            },
-            match (sent, total) {
-                (0, 0) => "-".to_string(),
-                (sent, 0) => size(sent),
-                (sent, total) => format!("{} of {}", size(sent), size(total)),
-            },
-            text(&member["address"]).to_string(),
-        ];
+        let mut row = row(status, member);
         if have_texts {
-            row.push(text(&member["text"]).to_string());
+            row.push(member.text.clone());
         }
         rows.push(row);
     }
@@ -110,94 +73,107 @@ pub fn print(group: &Value) {
     }
 }
 
-/// How many more voters may fail, if a leader has reported it.
-pub fn failures_tolerated(status: &Value) -> String {
-    match status["failures_tolerated"].as_u64() {
-        Some(count) if !status["leader"].is_null() => count.to_string(),
-        _ => "-".to_string(),
+fn row(status: &GroupStatus, member: &Member) -> Vec<String> {
+    let leads = status.role == Role::Leader;
+    let is_leader = status.leader.as_ref().is_some_and(|it| it.node_id == member.node_id);
+    let behind = |index| {
+        if leads { status.last_index.saturating_sub(index).to_string() } else { "-".to_string() }
+    };
+    let is_unknown = member.feature_level == 0 && member.match_index == 0;
+    let mark = if member.problem.is_empty() { "" } else { "*" };
+    vec![
+        member.node_id.to_string(),
+        format!("{}{mark}", role_of(member)),
+        behind(member.match_index),
+        behind(member.applied_index),
+        match (leads, is_leader) {
+            (true, false) if is_unknown => "not yet".to_string(),
+            (true, false) => format!("{} ms ago", member.last_contact_ms),
+            _ => "-".to_string(),
+        },
+        match (member.sent_snapshot_bytes, member.sent_snapshot_total_bytes) {
+            (0, 0) => "-".to_string(),
+            (sent, 0) => size(sent),
+            (sent, total) => format!("{} of {}", size(sent), size(total)),
+        },
+        member.address.clone(),
+    ]
+}
+
+fn role_of(member: &Member) -> &'static str {
+    match member.role {
+        _ if member.awaits_vote => "returning",
+        MemberRole::Voter => "voter",
+        MemberRole::Learner => "learner",
+        MemberRole::Outgoing => "outgoing",
+        MemberRole::Witness => "witness",
     }
 }
 
 /// The problem of each unhealthy member.
-pub fn member_problems(group: &Value) -> Vec<String> {
-    let members = group["members"].as_array().into_iter().flatten();
-    let member_problems = members.filter(|member| !text(&member["problem"]).is_empty());
-    let describe =
-        |member: &Value| format!("node {} {}", member["node_id"], text(&member["problem"]));
-    let mut problems: Vec<String> = member_problems.map(describe).collect();
-    // A node may have two members.
-    let mut seen = std::collections::BTreeSet::new();
-    problems.retain(|problem| seen.insert(problem.clone()));
+pub fn member_problems(group: &GroupDetails) -> Vec<String> {
+    let mut problems = Vec::new();
+    for member in group.members.iter().filter(|member| !member.problem.is_empty()) {
+        let problem = format!("node {} {}", member.node_id, shown(&member.problem));
+        // A node may have two members.
+        if !problems.contains(&problem) {
+            problems.push(problem);
+        }
+    }
     problems
 }
 
 /// The unhealthy members and the pending changes.
-pub fn remarks(group: &Value) -> Vec<String> {
-    let pending = Some(text(&group["status"]["pending_change"])).filter(|text| !text.is_empty());
-    member_problems(group)
-        .into_iter()
-        .chain(pending.map(|change| format!("pending: {change}")))
-        .collect()
+pub fn remarks(group: &GroupDetails) -> Vec<String> {
+    let mut remarks = member_problems(group);
+    if !group.status.pending_change.is_empty() {
+        remarks.push(format!("pending: {}", shown(&group.status.pending_change)));
+    }
+    remarks
 }
 
 /// The feature level of the group, and that of each member. Only the leader knows them.
-pub fn feature_levels(group: &Value) -> Option<String> {
-    let status = &group["status"];
-    if status["role"] != "leader" {
+pub fn feature_levels(GroupDetails { status, members, .. }: &GroupDetails) -> Option<String> {
+    if status.role != Role::Leader {
         return None;
     }
-    let members = group["members"].as_array()?;
-    let of_member = |member: &Value| match number(&member["feature_level"]) {
-        0 => format!("node {} has not reported", member["node_id"]),
-        level => format!("node {} has {level}", member["node_id"]),
+    let of_member = |member: &Member| match member.feature_level {
+        0 => format!("node {} has not reported", member.node_id),
+        level => format!("node {} has {level}", member.node_id),
     };
     let levels: Vec<String> = members.iter().map(of_member).collect();
-    Some(format!("uses feature level {}; {}", status["feature_level"], levels.join(", ")))
+    Some(format!("uses feature level {}; {}", status.feature_level, levels.join(", ")))
 }
 
 /// What the newest members support but the group does not use yet, and which members it is waiting
 /// for. Only the leader knows the feature levels.
-pub fn pending_upgrades(group: &Value) -> Vec<String> {
-    let status = &group["status"];
-    let members = members_of(group);
+pub fn pending_upgrades(GroupDetails { status, members, .. }: &GroupDetails) -> Vec<String> {
     let mut lines = Vec::new();
-    for (field, what) in [
-        ("machine_version", "version {} of the state machine"),
-        ("feature_level", "feature level {} of libraft"),
-    ] {
-        let newest = members.iter().map(|member| number(&member[field])).max().unwrap_or(0);
-        if newest <= number(&status[field]) {
-            continue;
-        }
-        // Feature levels begin at 1: 0 means that the member has not reported one.
-        let has_said = |member: &&Value| field != "feature_level" || number(&member[field]) > 0;
-        let older =
-            members.iter().filter(has_said).filter(|member| number(&member[field]) < newest);
-        let older: Vec<String> = older
-            .map(|member| format!("node {} (has {})", member["node_id"], member[field]))
-            .collect();
-        // If all members have it, the next entry activates it.
-        if !older.is_empty() {
-            let what = what.replace("{}", &newest.to_string());
-            lines.push(format!("{what} waits for {}", older.join(", ")));
-        }
+    let versions = Vec::from_iter(members.iter().map(|it| (it.node_id, it.machine_version)));
+    if let Some((version, older)) = upgrade(status.machine_version, &versions) {
+        lines.push(format!("version {version} of the state machine waits for {older}"));
+    }
+    // Feature levels begin at 1: 0 means that the member has not reported one.
+    let reported = members.iter().filter(|member| member.feature_level > 0);
+    let levels = Vec::from_iter(reported.map(|it| (it.node_id, it.feature_level)));
+    if let Some((level, older)) = upgrade(status.feature_level, &levels) {
+        lines.push(format!("feature level {level} of libraft waits for {older}"));
     }
     lines
 }
 
-/// The incarnation of a member in an answer.
-pub fn incarnation_of(member: &Value) -> Uuid {
-    text(&member["incarnation"]).parse().unwrap_or_default()
+/// The newest version of any node, if it is above the active one, and the nodes that lack it.
+fn upgrade(active: u64, versions: &[(u64, u64)]) -> Option<(u64, String)> {
+    let newest = versions.iter().map(|(_, version)| *version).max()?;
+    let older = versions.iter().filter(|(_, version)| *version < newest);
+    let older = Vec::from_iter(older.map(|(node, version)| format!("node {node} (has {version})")));
+    // If all members have it, the next entry activates it.
+    (newest > active && !older.is_empty()).then(|| (newest, older.join(", ")))
 }
 
 fn change(group: &GroupTarget, steps: &[Change], done: &str) -> CliResult<()> {
     let changed = submit(&group.target.via, group_id(group)?, steps)?;
-    if group.target.json {
-        println!("{changed}");
-    } else {
-        println!("{done}, since index {}", changed["index"]);
-    }
-    Ok(())
+    print_entry(&group.target, changed, |index| format!("{done}, since index {index}"))
 }
 
 pub fn add(group: &GroupTarget, node: u64, address: &str, learner: bool) -> CliResult<()> {
@@ -234,28 +210,33 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> CliRes
 }
 
 /// Whether a member votes, or is to get its vote back after a recovery.
-pub fn has_voters_place(member: &Value) -> bool {
-    member["role"] != "learner" || member["awaits_vote"] == true
+pub fn has_voters_place(member: &Member) -> bool {
+    member.role != MemberRole::Learner || member.awaits_vote
 }
 
-fn role_of(member: &Value) -> &str {
-    if member["awaits_vote"] == true { "returning" } else { text(&member["role"]) }
+/// A node has two members for a while, after it has returned with an empty directory.
+pub fn members_of(group: &GroupDetails, node_id: u64) -> Vec<&Member> {
+    group.members.iter().filter(|member| member.node_id == node_id).collect()
 }
 
 /// The change that replaces a voter of the group that was `found`.
-pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> CliResult<[Change; 2]> {
-    let of_node: Vec<_> =
-        members_of(found).iter().filter(|member| member["node_id"] == old).collect();
+pub fn replacement(
+    found: &GroupDetails,
+    old: u64,
+    new: u64,
+    address: &str,
+) -> CliResult<[Change; 2]> {
+    let of_node = members_of(found, old);
     if let [earlier, later] = of_node[..]
         && old == new
-        && later["role"] != "learner"
+        && later.role != MemberRole::Learner
     {
-        let regain = if earlier["role"] == "learner" {
+        let regain = if earlier.role == MemberRole::Learner {
             format!(", and then `raftctl promote {old}`")
         } else {
             String::new()
         };
-        let [earlier, later] = [earlier, later].map(|member| text(&member["incarnation"]));
+        let [earlier, later] = [earlier, later].map(|member| member.incarnation.to_string());
         // The member of a forgotten group never comes back.
         let otherwise = if earlier.starts_with("00000000-0000-0000") {
             String::new()
@@ -266,7 +247,7 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> CliResul
     }
     let leaving = of_node.iter().find(|member| has_voters_place(member)).or(of_node.first());
     let Some(leaving) = leaving else {
-        if found["status"]["leader"].is_null() {
+        if found.status.leader.is_none() {
             let message = "this node knows no leader of the group: `raftctl health` says why. Run \
                            the command on a healthy member";
             return Err(message.into());
@@ -292,7 +273,7 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> CliResul
         );
     }
     // The id of a node that replaces itself is ambiguous. Any other leaves with all its members.
-    let incarnation = if old == new { incarnation_of(leaving) } else { Uuid::NIL };
+    let incarnation = if old == new { leaving.incarnation } else { Uuid::NIL };
     Ok([Change::add_voter(new, address), Change::remove(old).of(incarnation)])
 }
 
@@ -300,19 +281,18 @@ pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> CliResult<(
     let via = &group.target.via;
     let is_for_all =
         group.group.is_none() && (runs_several_groups(via)? || CatalogClient::find(via)?.is_some());
-    let found = if is_for_all {
+    let members = if is_for_all {
         all_groups::set_address(&group.target, node, address)?
     } else {
         let steps = [Change::set_address(node, address)];
         change(group, &steps, &format!("node {node} has the address {address}"))?;
-        of_group(group).unwrap_or_default()
+        of_group(group).map(|found| found.members).unwrap_or_default()
     };
     // Neither is an error: an address may be set before the node moves, and two nodes
     // may swap theirs.
-    let mut members = found["members"].as_array().into_iter().flatten();
-    let other = members.find(|member| member["node_id"] != node && member["address"] == address);
+    let other = members.iter().find(|member| member.node_id != node && member.address == address);
     match (other, connect(address)) {
-        (Some(other), _) => eprintln!("warning: node {} has this address too", other["node_id"]),
+        (Some(other), _) => eprintln!("warning: node {} has this address too", other.node_id),
         (None, Err(error)) => eprintln!("warning: no node can be reached there now: {error}"),
         (None, Ok(())) => {}
     }
@@ -345,7 +325,9 @@ fn count_effects(via: &Via, group_id: u64, index: u64) -> CliResult<u64> {
         Err(error) if matches!(error.downcast_ref(), Some(NodeError(it)) if it.code == Code::NewerFormat) => {
             Ok(0)
         }
-        answer => Ok(number(&answer?["count"])),
+        Err(error) => Err(error),
+        Ok(ControlAnswer::Effects { count }) => Ok(count),
+        Ok(_) => Err(unexpected().into()),
     }
 }
 
@@ -368,23 +350,50 @@ pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> CliResult<()> {
         }
     }
     let skipped = ask_leader(&group.target.via, group_id, GroupCommand::Skip(index))?;
-    if group.target.json {
-        println!("{skipped}");
-    } else {
-        println!("group {group_id} skips entry {index}: start the programs again");
-    }
-    Ok(())
+    let sentence = |_| format!("group {group_id} skips entry {index}: start the programs again");
+    print_entry(&group.target, skipped, sentence)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+
+    fn member(node_id: u64, machine_version: u64, feature_level: u64) -> Member {
+        Member {
+            raft_id: node_id,
+            node_id,
+            incarnation: Uuid::NIL,
+            address: String::new(),
+            role: MemberRole::Voter,
+            match_index: 0,
+            applied_index: 0,
+            last_contact_ms: 0,
+            sent_snapshot_bytes: 0,
+            sent_snapshot_total_bytes: 0,
+            different_at_index: 0,
+            text: String::new(),
+            machine_version,
+            feature_level,
+            problem: String::new(),
+            awaits_vote: false,
+        }
+    }
+
+    fn group(members: [Member; 3]) -> GroupDetails {
+        let status = GroupStatus { machine_version: 2, feature_level: 1, ..GroupStatus::default() };
+        GroupDetails { status, members: members.into(), generation: 0, backup_interval_ms: 0 }
+    }
+
+    #[test]
+    fn what_another_member_supplies_is_escaped() {
+        let troubled = Member { problem: "a\u{1b}[2J".to_string(), ..member(2, 2, 1) };
+        let mut group = group([member(1, 2, 1), troubled.clone(), troubled]);
+        group.status.pending_change = "b\nc".to_string();
+        assert_eq!(remarks(&group), ["node 2 a\\u{1b}[2J", "pending: b\\nc"]);
+    }
 
     #[test]
     fn members_that_are_too_old_for_something_new_are_named() {
-        let member = |node_id: u64, machine_version: u64, feature_level: u64| json!({ "node_id": node_id, "machine_version": machine_version, "feature_level": feature_level });
-        let group = |members: [Value; 3]| json!({ "status": { "machine_version": 2, "feature_level": 1 }, "members": members });
         let mixed = group([member(1, 3, 2), member(2, 2, 2), member(3, 3, 1)]);
         assert_eq!(
             pending_upgrades(&mixed),

@@ -3,11 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use libraft::internals::control::ControlRequest;
-
-use crate::ask::ask;
+use crate::ask::metrics_text;
 use crate::result::CliResult;
-use crate::text::text;
 use crate::via::Via;
 
 /// The values of all series at one moment.
@@ -19,7 +16,7 @@ pub struct Metrics {
 
 impl Metrics {
     pub fn of(via: &Via) -> CliResult<Metrics> {
-        Ok(Metrics::parse(text(&ask(via, ControlRequest::Metrics)?)))
+        Ok(Metrics::parse(&metrics_text(via)?))
     }
 
     pub fn parse(text: &str) -> Metrics {

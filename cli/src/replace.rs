@@ -11,18 +11,18 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use libraft::catalog::{CatalogGroup, CatalogRequest};
-use libraft::internals::control::GroupCommand;
-use libraft::{Change, Code};
-use serde_json::{Value, json};
+use libraft::internals::control::GroupDetails;
+use libraft::{Change, Code, Member};
+use serde_json::json;
 
-use crate::ask::{ask_leader, each_group, members_of, runs_several_groups, submit};
+use crate::ask::{each_group, runs_several_groups, submit, view};
 use crate::batch;
 use crate::catalog::client::{CatalogClient, is_on};
 use crate::failure::NodeError;
-use crate::members::{self, has_voters_place, incarnation_of, replacement};
+use crate::members::{self, has_voters_place, members_of, replacement};
 use crate::result::CliResult;
 use crate::target::GroupTarget;
-use crate::text::{number, some_of, text};
+use crate::text::some_of;
 use crate::via::Via;
 
 /// How long a node may take to delete its next replica, or to answer its leader.
@@ -105,11 +105,12 @@ impl<'a> ReplacePlan<'a> {
         let mut plain_groups = Vec::new();
         let mut with_both = Vec::new();
         let mut has_replicas = false;
-        let have_votes = |group: &Value| old != new && votes(group, old) && votes(group, new);
+        let have_votes =
+            |group: &GroupDetails| old != new && votes(group, old) && votes(group, new);
         if let Some((catalog_id, catalog)) = catalog {
             let groups = catalog.list()?;
             let own = view(via, *catalog_id)?;
-            let known = || member(&own, new).map(|it| text(&it["address"]).to_string());
+            let known = || member(&own, new).map(|it| it.address.clone());
             address = address.or_else(known);
             changes_catalog = member(&own, old).is_some();
             has_replicas = old != new && groups.iter().any(|group| is_on(group, old));
@@ -122,11 +123,11 @@ impl<'a> ReplacePlan<'a> {
         let address = address.ok_or(NEEDS_ADDRESS)?;
         for group in each_group(via)? {
             let group = group?;
-            let group_id = number(&group["status"]["group_id"]);
-            if number(&group["generation"]) != 0 || catalog.is_some_and(|(id, _)| *id == group_id) {
+            let group_id = group.status.group_id;
+            if group.generation != 0 || catalog.is_some_and(|(id, _)| *id == group_id) {
                 continue;
             }
-            if members_of(&group).is_empty() {
+            if group.members.is_empty() {
                 let why = "this node does not know its members yet";
                 return Err(format!("group {group_id}: {why}. Nothing was changed").into());
             }
@@ -202,7 +203,7 @@ impl<'a> ReplacePlan<'a> {
 
     fn move_replicas(&self, catalog_id: u64, catalog: &CatalogClient) -> CliResult<usize> {
         let ReplacePlan { via, old, new, .. } = *self;
-        let join = |own: &Value| {
+        let join = |own: &GroupDetails| {
             let add = || Change::add_learner(new, &self.address);
             Ok(member(own, new).is_none().then(add).into_iter().collect())
         };
@@ -233,7 +234,7 @@ impl<'a> ReplacePlan<'a> {
         Ok(moved)
     }
 
-    fn replacement(&self, group: &Value) -> CliResult<Vec<Change>> {
+    fn replacement(&self, group: &GroupDetails) -> CliResult<Vec<Change>> {
         if member(group, self.old).is_none() && votes(group, self.new) {
             Ok(Vec::new())
         } else {
@@ -242,15 +243,14 @@ impl<'a> ReplacePlan<'a> {
     }
 
     /// The successor of a learner stays a learner.
-    fn replacement_in_catalog(&self, own: &Value) -> CliResult<Vec<Change>> {
+    fn replacement_in_catalog(&self, own: &GroupDetails) -> CliResult<Vec<Change>> {
         if votes(own, self.old) {
             return self.replacement(own);
         }
         if self.old == self.new {
-            let of_node = members_of(own).iter().filter(|member| member["node_id"] == self.old);
-            let (live, silent): (Vec<_>, Vec<_>) =
-                of_node.partition(|it| text(&it["problem"]).is_empty());
-            let remove = |it: &&Value| Change::remove(self.old).of(incarnation_of(it));
+            let of_node = members_of(own, self.old).into_iter();
+            let (live, silent): (Vec<_>, Vec<_>) = of_node.partition(|it| it.problem.is_empty());
+            let remove = |it: &&Member| Change::remove(self.old).of(it.incarnation);
             // Its present directory was added already.
             if let ([_], [earlier]) = (&live[..], &silent[..]) {
                 return Ok(vec![remove(earlier)]);
@@ -269,7 +269,7 @@ impl<'a> ReplacePlan<'a> {
     fn change(
         &self,
         group_id: u64,
-        plan: impl Fn(&Value) -> CliResult<Vec<Change>>,
+        plan: impl Fn(&GroupDetails) -> CliResult<Vec<Change>>,
     ) -> CliResult<()> {
         let mut first_failed_at = None;
         loop {
@@ -297,11 +297,9 @@ impl<'a> ReplacePlan<'a> {
     fn has_answered_since(&self, group_id: u64, time: Instant) -> CliResult<bool> {
         let age_ms = time.elapsed().as_millis();
         let group = view(self.via, group_id)?;
-        let of_node: Vec<_> =
-            members_of(&group).iter().filter(|it| it["node_id"] == self.new).collect();
-        let [member] = of_node[..] else { return Ok(false) };
-        let is_known = number(&member["feature_level"]) > 0 && text(&member["problem"]).is_empty();
-        Ok(is_known && u128::from(number(&member["last_contact_ms"])) < age_ms)
+        let [member] = members_of(&group, self.new)[..] else { return Ok(false) };
+        let is_known = member.feature_level > 0 && member.problem.is_empty();
+        Ok(is_known && u128::from(member.last_contact_ms) < age_ms)
     }
 
     /// Works on some items at a time. After many errors it begins no further one.
@@ -351,8 +349,12 @@ pub fn call(
 
 /// A node learns only as a member of the catalog that it is to delete its replicas. `own` is the
 /// catalog's group.
-pub fn wait_for_deletions(catalog: &CatalogClient, own: &Value, node_id: u64) -> CliResult<()> {
-    if member(own, node_id).is_none_or(|it| !text(&it["problem"]).is_empty()) {
+pub fn wait_for_deletions(
+    catalog: &CatalogClient,
+    own: &GroupDetails,
+    node_id: u64,
+) -> CliResult<()> {
+    if member(own, node_id).is_none_or(|it| !it.problem.is_empty()) {
         return Ok(());
     }
     let mut fewest = usize::MAX;
@@ -371,15 +373,10 @@ pub fn wait_for_deletions(catalog: &CatalogClient, own: &Value, node_id: u64) ->
     Ok(())
 }
 
-/// A group as its leader sees it.
-pub fn view(via: &Via, group_id: u64) -> CliResult<Value> {
-    ask_leader(via, group_id, GroupCommand::View)
+pub fn member(group: &GroupDetails, node_id: u64) -> Option<&Member> {
+    members_of(group, node_id).pop()
 }
 
-pub fn member(group: &Value, node_id: u64) -> Option<&Value> {
-    members_of(group).iter().rfind(|member| member["node_id"] == node_id)
-}
-
-pub fn votes(group: &Value, node_id: u64) -> bool {
-    members_of(group).iter().any(|it| it["node_id"] == node_id && has_voters_place(it))
+pub fn votes(group: &GroupDetails, node_id: u64) -> bool {
+    members_of(group, node_id).into_iter().any(has_voters_place)
 }

@@ -1,20 +1,22 @@
-//! `raftctl status`, `ready`, `health`, `metrics` and `events`.
+//! `raftctl status`, `ready`, `health` and `metrics`.
 
 use std::cmp::Reverse;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use libraft::internals::control::{ControlRequest, GroupCommand};
+use libraft::internals::control::{ControlRequest, GroupDetails, NodeSummary};
+use libraft::{MemberRole, ProblemKind, Role, Severity};
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::ask::{ask, ask_in, ask_leader, group_count, groups, summary, variant, whole_status};
+use crate::ask::{ask, metrics_text, summary, view, whole_status};
 use crate::members;
 use crate::metrics::Metrics;
 use crate::result::CliResult;
 use crate::target::NodeTarget;
-use crate::text::{age, number, print_table, size, text, utc};
-use crate::via::{Via, session};
+use crate::text::{age, print_json, print_table, shown, size};
+use crate::via::Via;
 
 /// The total time limit for querying leaders. A node may have thousands of groups.
 const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);
@@ -25,119 +27,124 @@ const PROBLEMS_MAX: usize = 20;
 /// How many stores are printed without `--all`.
 const STORES_MAX: usize = 16;
 
-fn status_of(target: &NodeTarget, all: bool) -> CliResult<Value> {
+pub fn status_of(target: &NodeTarget, all: bool) -> CliResult<NodeSummary> {
     if all { whole_status(&target.via) } else { summary(&target.via) }
 }
 
 pub fn show(target: &NodeTarget, all: bool) -> CliResult<()> {
-    let mut status = status_of(target, all || target.json)?;
-    status["stores"] = stores(&Metrics::of(&target.via)?);
+    let status = status_of(target, all || target.json)?;
+    let metrics = Metrics::of(&target.via)?;
     if target.json {
-        println!("{status}");
+        print_json(json_of(&status, &metrics));
         return Ok(());
     }
-    let views: Vec<Value> = leader_views(&target.via, groups(&status)).collect();
-    print(&status, &views, all);
+    let views = leader_views(&target.via, &status.groups);
+    print(&status, &metrics, &views, all);
     for group in &views {
         for line in members::remarks(group) {
-            println!("* group {}: {line}", group["status"]["group_id"]);
+            println!("* group {}: {line}", group.status.group_id);
         }
     }
     Ok(())
 }
 
+pub fn json_of(NodeSummary { node, health, groups, .. }: &NodeSummary, metrics: &Metrics) -> Value {
+    json!({ "node": node, "health": health, "groups": groups, "stores": stores(metrics) })
+}
+
 /// The groups as seen by their leaders, which alone know the state of the members. A group whose
 /// leader is unknown, or is not queried in time, is left unchanged.
 pub fn leader_views<'a>(
-    via: &'a Via,
-    groups: impl IntoIterator<Item = &'a Value> + 'a,
-) -> impl Iterator<Item = Value> + 'a {
+    via: &Via,
+    groups: impl IntoIterator<Item = &'a GroupDetails>,
+) -> Vec<GroupDetails> {
     let begun = Instant::now();
-    groups.into_iter().map(move |group| {
-        let status = &group["status"];
-        let is_led_elsewhere = status["role"] != "leader" && !status["leader"].is_null();
-        let asked = (is_led_elsewhere && begun.elapsed() < LEADERS_TIME_MAX)
-            .then(|| ask_leader(via, number(&status["group_id"]), GroupCommand::View));
-        asked.and_then(Result::ok).unwrap_or_else(|| group.clone())
-    })
+    let leader_view = |group: &GroupDetails| {
+        let GroupDetails { status, members, .. } = group;
+        let is_led_elsewhere = status.role != Role::Leader && status.leader.is_some();
+        if is_led_elsewhere
+            && begun.elapsed() < LEADERS_TIME_MAX
+            && let Ok(view) = view(via, status.group_id)
+        {
+            return view;
+        }
+        GroupDetails { status: status.clone(), members: members.clone(), ..*group }
+    };
+    groups.into_iter().map(leader_view).collect()
 }
 
 /// `views` are the listed groups as their leaders see them.
-pub fn print(status: &Value, views: &[Value], all: bool) {
+pub fn print(status: &NodeSummary, metrics: &Metrics, views: &[GroupDetails], all: bool) {
     print_node(status);
     print_groups(status);
     print_backups(status, views);
-    print_stores(status, all);
+    print_stores(&stores(metrics), all);
     for problem in problem_lines(status, all) {
         println!("! {problem}");
     }
 }
 
-fn print_node(status: &Value) {
-    let node = &status["node"];
+fn print_node(NodeSummary { node, counts, .. }: &NodeSummary) {
     println!(
         "node {} of cluster '{}' at {}, {} other nodes connected",
-        node["node_id"],
-        text(&node["cluster"]),
-        text(&node["address"]),
-        node["connected_peers"]
+        node.node_id,
+        shown(&node.cluster),
+        shown(&node.address),
+        node.connected_peers
     );
     println!(
         "disk: {} free, {} log, {} snapshots",
-        size(number(&node["free_bytes"])),
-        size(number(&node["journal_bytes"]) + number(&node["checkpoint_bytes"])),
-        size(number(&node["snapshot_bytes"]))
+        size(node.free_bytes),
+        size(node.journal_bytes + node.checkpoint_bytes),
+        size(node.snapshot_bytes)
     );
-    if group_count(status) > 1 {
-        let sleeping = number(&node["sleeping_groups"]);
-        let led = number(&node["led_groups"]);
+    if counts.groups > 1 {
         println!(
-            "groups: {}, of which {sleeping} sleep, and {led} are led here",
-            group_count(status)
+            "groups: {}, of which {} sleep, and {} are led here",
+            counts.groups, node.sleeping_groups, node.led_groups
         );
     }
-    if node["drained"] == true {
+    if node.drained {
         println!("drained: the node keeps leadership away until `raftctl undrain` or a restart");
     }
-    let sending = number(&node["sending_snapshots"]);
-    let waiting = number(&node["waiting_snapshots"]);
+    let sending = node.sending_snapshots;
+    let waiting = node.waiting_snapshots;
     if sending + waiting > 0 {
         println!("snapshots: {sending} being sent, {waiting} waiting for their turn");
     }
 }
 
-fn print_groups(status: &Value) {
+fn print_groups(status: &NodeSummary) {
     if !lists_all(status) {
         println!("{}", sum_up(status));
     }
-    let mut rows = vec![
-        [
-            "GROUP",
-            "ROLE",
-            "LEADER",
-            "TERM",
-            "COMMITTED",
-            "APPLIED",
-            "SNAPSHOT",
-            "MEMBERS",
-            "MAY FAIL",
-        ]
-        .map(str::to_string)
-        .to_vec(),
+    let names = [
+        "GROUP",
+        "ROLE",
+        "LEADER",
+        "TERM",
+        "COMMITTED",
+        "APPLIED",
+        "SNAPSHOT",
+        "MEMBERS",
+        "MAY FAIL",
     ];
-    for group in groups(status) {
-        let members = group["members"].as_array().map_or(0, Vec::len);
-        let group = &group["status"];
+    let mut rows = vec![names.map(str::to_string).to_vec()];
+    for GroupDetails { status: group, members, .. } in &status.groups {
+        let [leader, may_fail] = match &group.leader {
+            Some(leader) => [leader.node_id, group.failures_tolerated].map(|it| it.to_string()),
+            None => ["-", "-"].map(str::to_string),
+        };
         rows.push(vec![
-            group["group_id"].to_string(),
-            text(&group["role"]).to_string(),
-            group["leader"]["node_id"].as_u64().map_or("-".to_string(), |node| node.to_string()),
-            group["term"].to_string(),
-            group["commit_index"].to_string(),
-            group["applied_index"].to_string(),
-            group["snapshot_index"].to_string(),
-            members.to_string(),
-            members::failures_tolerated(group),
+            group.group_id.to_string(),
+            role_name(group.role).to_string(),
+            leader,
+            group.term.to_string(),
+            group.commit_index.to_string(),
+            group.applied_index.to_string(),
+            group.snapshot_index.to_string(),
+            members.len().to_string(),
+            may_fail,
         ]);
     }
     match rows.len() {
@@ -145,67 +152,93 @@ fn print_groups(status: &Value) {
         1 => {}
         _ => print_table(&rows),
     }
-    for group in groups(status) {
+    for group in &status.groups {
         let levels = if lists_all(status) { members::feature_levels(group) } else { None };
         for line in levels.into_iter().chain(members::pending_upgrades(group)) {
-            println!("group {}: {line}", group["status"]["group_id"]);
+            println!("group {}: {line}", group.status.group_id);
         }
     }
 }
 
-fn print_backups(status: &Value, views: &[Value]) {
-    let counts = &status["counts"];
-    if !lists_all(status) && number(&counts["backed_up"]) > 0 {
+pub fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Forming => "forming",
+        Role::Follower => "follower",
+        Role::PreCandidate => "pre_candidate",
+        Role::Candidate => "candidate",
+        Role::Leader => "leader",
+        Role::Learner => "learner",
+        Role::Stopped => "stopped",
+    }
+}
+
+fn print_backups(status: &NodeSummary, views: &[GroupDetails]) {
+    let counts = &status.counts;
+    if !lists_all(status) && counts.backed_up > 0 {
         println!(
             "backups of the {} groups here: the oldest was current {} ago; {} failed",
-            counts["backed_up"],
-            age(number(&counts["backup_age_ms_max"]) / 1000),
-            counts["backup_failed"]
+            counts.backed_up,
+            age(counts.backup_age_ms_max / 1000),
+            counts.backup_failed
         );
     }
-    for view in views.iter().filter(|view| number(&view["backup_interval_ms"]) > 0) {
-        let group = &view["status"];
-        let ago = age(number(&group["backup_age_ms"]) / 1000);
-        let last = match number(&group["backup_index"]) {
+    for view in views.iter().filter(|view| view.backup_interval_ms > 0) {
+        let group = &view.status;
+        let ago = age(group.backup_age_ms / 1000);
+        let last = match group.backup_index {
             0 => "no backup was seen in `backup_to`".to_string(),
             index => format!("the last backup has index {index}, and was current {ago} ago"),
         };
-        let failure = group["backup_failure"]["message"].as_str();
-        let failure =
-            failure.map_or(String::new(), |it| format!("; the last attempt failed: {it}"));
-        println!("group {}: {last}{failure}", group["group_id"]);
+        let failure = match &group.backup_failure {
+            Some(error) => format!("; the last attempt failed: {}", shown(&error.message)),
+            None => String::new(),
+        };
+        println!("group {}: {last}{failure}", group.group_id);
+    }
+}
+
+#[derive(Serialize)]
+struct StoreUsage {
+    group_id: u64,
+    keys: u64,
+    used_bytes: u64,
+    history_bytes: u64,
+    quota_bytes: u64,
+}
+
+impl StoreUsage {
+    fn used_percent(&self) -> u64 {
+        self.used_bytes.saturating_mul(100) / self.quota_bytes.max(1)
     }
 }
 
 /// The usage of each store on the node, the fullest first.
-pub fn stores(metrics: &Metrics) -> Value {
+fn stores(metrics: &Metrics) -> Vec<StoreUsage> {
     let usage = |group_id: u64| {
-        let mut store = json!({ "group_id": group_id });
-        for name in ["keys", "used_bytes", "history_bytes", "quota_bytes"] {
-            store[name] = (metrics.sum(&format!("store_{name}"), Some(group_id)) as u64).into();
+        let value = |name| metrics.sum(name, Some(group_id)) as u64;
+        StoreUsage {
+            group_id,
+            keys: value("store_keys"),
+            used_bytes: value("store_used_bytes"),
+            history_bytes: value("store_history_bytes"),
+            quota_bytes: value("store_quota_bytes"),
         }
-        store
     };
-    let mut stores: Vec<Value> = metrics.groups("store_keys").into_iter().map(usage).collect();
-    stores.sort_by_key(|store| Reverse(used_percent(store)));
-    stores.into()
+    let mut stores = Vec::from_iter(metrics.groups("store_keys").into_iter().map(usage));
+    stores.sort_by_key(|store| Reverse(store.used_percent()));
+    stores
 }
 
-fn used_percent(store: &Value) -> u64 {
-    number(&store["used_bytes"]).saturating_mul(100) / number(&store["quota_bytes"]).max(1)
-}
-
-fn print_stores(status: &Value, all: bool) {
-    let stores = status["stores"].as_array().map_or(&[][..], |stores| stores);
+fn print_stores(stores: &[StoreUsage], all: bool) {
     for store in stores.iter().take(if all { stores.len() } else { STORES_MAX }) {
         let [used, quota, history] =
-            ["used_bytes", "quota_bytes", "history_bytes"].map(|name| size(number(&store[name])));
+            [store.used_bytes, store.quota_bytes, store.history_bytes].map(size);
         println!(
             "group {}: the store has {} keys, and uses {used} of {quota} ({}%), including \
              {history} of history",
-            store["group_id"],
-            store["keys"],
-            used_percent(store)
+            store.group_id,
+            store.keys,
+            store.used_percent()
         );
     }
     if !all && stores.len() > STORES_MAX {
@@ -214,43 +247,36 @@ fn print_stores(status: &Value, all: bool) {
 }
 
 /// What a summary says of the groups that it does not list.
-fn sum_up(status: &Value) -> String {
-    let counts = &status["counts"];
-    if counts["troubled"] == 0 {
+fn sum_up(NodeSummary { counts, groups, .. }: &NodeSummary) -> String {
+    let troubled = counts.troubled;
+    if troubled == 0 {
         return "no running replica reports a problem; `raftctl status --all` lists them"
             .to_string();
     }
     let kinds = [
-        ("failed", "out of service"),
-        ("leaderless", "without a leader"),
-        ("unhealthy", "not healthy here"),
-        ("at_risk", "led here with no voter to spare"),
+        (counts.failed, "out of service"),
+        (counts.leaderless, "without a leader"),
+        (counts.unhealthy, "not healthy here"),
+        (counts.at_risk, "led here with no voter to spare"),
     ];
-    let kinds = kinds.iter().filter(|(name, _)| number(&counts[name]) > 0);
-    let kinds: Vec<String> = kinds.map(|(name, what)| format!("{} {what}", counts[name])).collect();
+    let kinds = kinds.iter().filter(|(count, _)| *count > 0);
+    let kinds: Vec<String> = kinds.map(|(count, what)| format!("{count} {what}")).collect();
     let kinds = if kinds.is_empty() { String::new() } else { format!(" ({})", kinds.join(", ")) };
-    let troubled = number(&counts["troubled"]);
-    let listed = groups(status).len() as u64;
+    let listed = groups.len() as u64;
     let some = if listed < troubled { format!("; {listed} of them") } else { String::new() };
     format!("groups with a problem: {troubled}{kinds}{some}:")
 }
 
 /// Whether the answer has all groups of the node.
-pub fn lists_all(status: &Value) -> bool {
-    groups(status).len() as u64 >= group_count(status)
+pub fn lists_all(status: &NodeSummary) -> bool {
+    status.groups.len() as u64 >= status.counts.groups
 }
 
-/// The problems of the node and its groups, the gravest first.
-fn problems(status: &Value) -> &[Value] {
-    status["health"]["problems"].as_array().map_or(&[], |problems| problems)
-}
-
-/// One line for each problem, and one for those that are left out.
-fn problem_lines(status: &Value, all: bool) -> Vec<String> {
-    let problems = problems(status);
-    let count = status["problem_count"].as_u64().map_or(problems.len(), |count| count as usize);
-    let shown = problems.iter().take(if all { count } else { PROBLEMS_MAX });
-    let mut lines: Vec<String> = shown.map(|it| text(&it["message"]).to_string()).collect();
+/// One line for each problem, the gravest first, and one for those that are left out.
+fn problem_lines(status: &NodeSummary, all: bool) -> Vec<String> {
+    let count = status.problem_count as usize;
+    let problems = status.health.problems.iter().take(if all { count } else { PROBLEMS_MAX });
+    let mut lines: Vec<String> = problems.map(|it| shown(&it.message)).collect();
     if let more @ 1.. = count.saturating_sub(lines.len()) {
         lines.push(format!("and {more} more problems: `raftctl health --all` lists them"));
     }
@@ -260,9 +286,9 @@ fn problem_lines(status: &Value, all: bool) -> Vec<String> {
 /// Prints any problems. The exit code is 0 if there are none.
 pub fn health(target: &NodeTarget, all: bool) -> CliResult<ExitCode> {
     let status = status_of(target, all || target.json)?;
-    let is_healthy = status["health"]["healthy"] == true;
+    let is_healthy = status.health.healthy;
     if target.json {
-        println!("{}", status["health"]);
+        print_json(json!(status.health));
     } else if is_healthy {
         println!("the node and its groups work");
     } else {
@@ -275,40 +301,39 @@ pub fn health(target: &NodeTarget, all: bool) -> CliResult<ExitCode> {
 
 /// Prints the first problems that keep the node from being ready. The exit code is 0 if it is.
 pub fn ready(target: &NodeTarget) -> CliResult<ExitCode> {
-    let status = status_of(target, false)?;
-    let is_ready = status["health"]["ready"] == true;
-    let reasons = problems(&status).iter().filter(|it| it["severity"] == "unready");
-    let reasons: Vec<&Value> = reasons.take(PROBLEMS_MAX).collect();
+    let health = summary(&target.via)?.health;
+    let reasons = health.problems.iter().filter(|it| it.severity == Severity::Unready);
+    let reasons = Vec::from_iter(reasons.take(PROBLEMS_MAX));
     if target.json {
-        println!("{}", json!({ "ready": is_ready, "problems": reasons }));
-    } else if is_ready {
+        print_json(json!({ "ready": health.ready, "problems": reasons }));
+    } else if health.ready {
         println!("the node is ready");
     } else {
         for reason in reasons {
-            println!("{}", text(&reason["message"]));
+            println!("{}", shown(&reason.message));
         }
     }
-    Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if health.ready { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Prints which groups need the node, and why. The exit code is 0 if none does.
 pub fn can_stop(target: &NodeTarget, all: bool) -> CliResult<ExitCode> {
     ask(&target.via, ControlRequest::Refresh)?;
     let status = status_of(target, all)?;
-    let can_stop = status["health"]["can_stop"] == true;
-    let listed = status["needing"].as_array().map_or(groups(&status), |needing| needing);
-    let needing = listed.iter().filter(|group| group["status"]["can_stop"] == false);
+    let can_stop = status.health.can_stop;
+    let listed = if all { &status.groups } else { &status.needing };
+    let needing = listed.iter().filter(|group| !group.status.can_stop);
     let views = leader_views(&target.via, needing.clone());
     let mut reasons: Vec<String> =
         needing.zip(views).map(|(own, view)| cannot_stop_reason(own, &view)).collect();
-    if let more @ 1.. = number(&status["needing_count"]).saturating_sub(listed.len() as u64) {
+    if let more @ 1.. = status.needing_count.saturating_sub(listed.len() as u64) {
         reasons.push(format!("and {more} more groups need this node: --all lists them"));
     }
     if !can_stop {
         // Those of the node itself may be a reason too.
         let is_explained = !reasons.is_empty();
-        let own = problems(&status).iter().filter(|it| !is_explained || it["group_id"].is_null());
-        reasons.extend(own.take(PROBLEMS_MAX).map(|it| text(&it["message"]).to_string()));
+        let own = status.health.problems.iter().filter(|it| !is_explained || it.group_id.is_none());
+        reasons.extend(own.take(PROBLEMS_MAX).map(|it| shown(&it.message)));
     }
     if target.json {
         println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));
@@ -323,107 +348,38 @@ pub fn can_stop(target: &NodeTarget, all: bool) -> CliResult<ExitCode> {
 }
 
 /// `own` is the group as this node reports it, and `group` as its leader does.
-fn cannot_stop_reason(own: &Value, group: &Value) -> String {
-    let warning = &own["status"]["warning"];
-    let status = &group["status"];
-    let members = group["members"].as_array();
-    let voters = members.into_iter().flatten().filter(|member| member["role"] != "learner").count();
-    let mut member_problems = members::member_problems(group);
-    member_problems.dedup();
-    let why = if warning["problem"]["kind"] == "snapshot_lost" {
-        text(&warning["message"]).to_string()
+fn cannot_stop_reason(own: &GroupDetails, group: &GroupDetails) -> String {
+    let status = &group.status;
+    let voters = group.members.iter().filter(|member| member.role != MemberRole::Learner).count();
+    let member_problems = members::member_problems(group);
+    let why = if let Some(warning) = &own.status.warning
+        && warning.problem.as_ref().is_some_and(|it| it.kind == ProblemKind::SnapshotLost)
+    {
+        shown(&warning.message)
     } else if voters == 0 {
         "it is still starting, so its members are not known".to_string()
-    } else if status["leader"].is_null() {
+    } else if status.leader.is_none() {
         "it has no leader that this node knows".to_string()
-    } else if !text(&status["pending_change"]).is_empty() {
-        format!("its members are changing: {}", text(&status["pending_change"]))
-    } else if voters < 3 && own["status"]["role"] != "learner" {
+    } else if !status.pending_change.is_empty() {
+        format!("its members are changing: {}", shown(&status.pending_change))
+    } else if voters < 3 && own.status.role != Role::Learner {
         format!("a group of {voters} needs all of its voters")
     } else if !member_problems.is_empty() {
         member_problems.join("; ")
     } else {
         "its leader has not confirmed that the other voters are a working majority".to_string()
     };
-    format!("group {} needs this node: {why}", status["group_id"])
+    format!("group {} needs this node: {why}", status.group_id)
 }
 
 pub fn metrics(target: &NodeTarget) -> CliResult<()> {
-    let metrics = ask(&target.via, ControlRequest::Metrics)?;
+    let metrics = metrics_text(&target.via)?;
     if target.json {
-        println!("{metrics}");
+        println!("{}", json!(metrics));
     } else {
-        print!("{}", text(&metrics));
+        print!("{metrics}");
     }
     Ok(())
-}
-
-pub fn events(target: &NodeTarget, follow: bool) -> CliResult<()> {
-    let session = session(&target.via)?;
-    let mut after = 0;
-    loop {
-        let mut events = ask_in(&session, ControlRequest::Events { after, wait: follow })?;
-        for event in events.as_array_mut().into_iter().flatten() {
-            after = number(&event["number"]);
-            print_event(event, target.json);
-        }
-        if !follow {
-            return Ok(());
-        }
-    }
-}
-
-fn print_event(event: &mut Value, is_json: bool) {
-    let (name, fields) = variant(event["what"].take());
-    event["what"] = json!({ "event": name });
-    for (field, value) in fields.as_object().into_iter().flatten() {
-        event["what"][field] = value.clone();
-    }
-    if is_json {
-        return println!("{event}");
-    }
-    let what = &event["what"];
-    let at = utc(number(&event["at_seconds"]));
-    println!("{at}  group {}: {}", event["group_id"], describe_event(what));
-}
-
-/// A human-readable description of an event. An event that this version does not know
-/// is shown verbatim.
-fn describe_event(what: &Value) -> String {
-    let moved = || {
-        let bytes = number(&what["bytes"]);
-        let total = number(&what["total_bytes"]);
-        let of = if total == 0 { String::new() } else { format!(" of {}", size(total)) };
-        format!("the snapshot at index {} ({}{of})", what["index"], size(bytes))
-    };
-    let node = &what["node_id"];
-    let index = &what["index"];
-    match text(&what["event"]) {
-        "role" => format!("this node is a {} in term {}", text(&what["role"]), what["term"]),
-        "leader" if node.is_null() => format!("there is no leader in term {}", what["term"]),
-        "leader" => format!("node {node} leads in term {}", what["term"]),
-        "membership" => format!("the membership changed at index {index}"),
-        "snapshot_taken" => format!("took {}", moved()),
-        "snapshot_installed" => format!("restored the state from a snapshot at index {index}"),
-        "failed" => "out of service on this node; `raftctl status` says why".to_string(),
-        "snapshot_sending" => format!("sends node {node} {}", moved()),
-        "snapshot_receiving" => format!("receives from node {node} {}", moved()),
-        "snapshot_stalled" => {
-            format!("no progress with node {node} in the transfer of {}", moved())
-        }
-        "snapshot_interrupted" => {
-            format!(
-                "the connection to node {node} was lost during {}: {}",
-                moved(),
-                text(&what["code"])
-            )
-        }
-        "warning" => "a warning was raised, changed or cleared; see `raftctl status`".to_string(),
-        "state_differs" => {
-            format!("node {node} has a different state from the others at index {index}")
-        }
-        _ => what.to_string(),
-    }
 }
 
 /// The directory as an absolute path, for use by another process.

@@ -67,6 +67,34 @@ pub fn shown(text: &str) -> String {
     printable::printable(text, 8 << 10)
 }
 
+/// Prints an answer of a node, with every string in it escaped.
+pub fn print_json(mut answer: Value) {
+    escape(&mut answer);
+    println!("{answer}");
+}
+
+fn escape(value: &mut Value) {
+    match value {
+        Value::String(text) if !is_plain(text) => *text = shown(text),
+        Value::Array(values) => {
+            for value in values.iter_mut() {
+                escape(value);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                escape(field);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// True of nearly all strings, of which the status of a large node has a million.
+fn is_plain(text: &str) -> bool {
+    text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
 /// Escapes a program's bytes for printing.
 pub fn escaped(bytes: &[u8]) -> String {
     let mut text = String::new();
@@ -96,16 +124,6 @@ pub fn some_of(ids: &[u64]) -> String {
         Some((some, more @ [_, ..])) => format!("{} and {} more", listed(some), more.len()),
         _ => listed(ids),
     }
-}
-
-/// A number in an answer; 0 if it is missing.
-pub fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or(0)
-}
-
-/// A string in an answer; empty if it is missing.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or("")
 }
 
 pub fn size(bytes: u64) -> String {

@@ -16,7 +16,7 @@ use crate::replace::ReplaceArguments;
 use crate::result::CliResult;
 use crate::store::StoreSubcommand;
 use crate::target::{GroupTarget, NodeTarget};
-use crate::text::text;
+use crate::text::shown;
 use crate::via::OF_QUESTIONS;
 
 /// For queries that list all groups.
@@ -126,9 +126,9 @@ const OF_REPLACEMENT: &str =
 fn describe_change(group: GroupTarget) -> String {
     let (sender, answer) = mpsc::channel();
     let ask = move || {
-        let found = of_group(&group).unwrap_or_default();
+        let pending = of_group(&group).map(|found| shown(&found.status.pending_change));
         // The process may have stopped waiting.
-        let _ = sender.send(text(&found["status"]["pending_change"]).to_string());
+        let _ = sender.send(pending.unwrap_or_default());
     };
     let asking = thread::Builder::new().spawn(ask).ok();
     let pending = asking.and_then(|_| answer.recv_timeout(CAUSE_WAIT).ok());

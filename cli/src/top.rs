@@ -5,13 +5,13 @@ use std::io::{IsTerminal, Write};
 use std::thread;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
-use crate::ask::{groups, summary, whole_status};
 use crate::metrics::Metrics;
 use crate::result::CliResult;
 use crate::target::NodeTarget;
-use crate::text::print_table;
+use crate::text::{print_json, print_table};
 use crate::timeout::{NO_ANSWER, Timeout};
 use crate::via::OF_QUESTIONS;
 use crate::{members, status};
@@ -21,16 +21,6 @@ const CLEAR: &str = "\x1b[H\x1b[J";
 
 /// How many refresh intervals a latency covers. Few calls are timed, so one would often have none.
 const LATENCY_INTERVALS: usize = 10;
-
-/// The headings of the table of rates, and the names of their values in JSON.
-const COLUMNS: [(&str, &str); 6] = [
-    ("COMMITS/S", "commits_per_second"),
-    ("CALLS/S", "calls_per_second"),
-    ("FAILED/S", "failures_per_second"),
-    ("CALL P50 MS", "call_p50_ms"),
-    ("CALL P99 MS", "call_p99_ms"),
-    ("APPLY P99 MS", "apply_p99_ms"),
-];
 
 pub fn run(
     target: &NodeTarget,
@@ -65,21 +55,20 @@ pub fn run(
 }
 
 fn show(target: &NodeTarget, window: &MetricsWindow<'_>) -> CliResult<()> {
-    let via = &target.via;
-    let mut found = if target.json { whole_status(via)? } else { summary(via)? };
-    found["stores"] = status::stores(window.now);
-    found["rates"] = window.to_json();
+    let found = status::status_of(target, target.json)?;
     if target.json {
-        println!("{found}");
+        let mut screen = status::json_of(&found, window.now);
+        screen["rates"] = json!(window.rates());
+        print_json(screen);
         return Ok(());
     }
-    let views: Vec<Value> = status::leader_views(via, groups(&found)).collect();
+    let views = status::leader_views(&target.via, &found.groups);
     if std::io::stdout().is_terminal() {
         print!("{CLEAR}");
     }
-    status::print(&found, &views, false);
+    status::print(&found, window.now, &views, false);
     println!();
-    print_rates(&found["rates"]);
+    print_rates(&window.rates());
     if status::lists_all(&found) {
         for group in &views {
             println!();
@@ -89,20 +78,61 @@ fn show(target: &NodeTarget, window: &MetricsWindow<'_>) -> CliResult<()> {
     Ok(())
 }
 
-fn print_rates(rates: &Value) {
-    let figure = |value: &Value| value.as_f64().map_or("-".to_string(), |it| format!("{it:.2}"));
-    let row = |name: String, of: &Value| {
-        [name].into_iter().chain(COLUMNS.map(|(_, name)| figure(&of[name]))).collect()
+fn print_rates(Rates { node, groups }: &Rates) {
+    let figure = |value: Option<f64>| value.map_or("-".to_string(), |it| format!("{it:.2}"));
+    let row = |name: String, commits_per_second: Option<f64>, calls: &CallRates| {
+        vec![
+            name,
+            figure(commits_per_second),
+            figure(Some(calls.calls_per_second)),
+            figure(Some(calls.failures_per_second)),
+            figure(calls.call_p50_ms),
+            figure(calls.call_p99_ms),
+            figure(calls.apply_p99_ms),
+        ]
     };
-    let headings = ["GROUP"].into_iter().chain(COLUMNS.map(|(heading, _)| heading));
-    let mut rows = vec![headings.map(str::to_string).collect()];
-    let groups = rates["groups"].as_array().into_iter().flatten();
-    rows.extend(groups.map(|group| row(group["group_id"].to_string(), group)));
-    rows.push(row("all".to_string(), &rates["node"]));
+    let names =
+        ["GROUP", "COMMITS/S", "CALLS/S", "FAILED/S", "CALL P50 MS", "CALL P99 MS", "APPLY P99 MS"];
+    let mut rows = vec![names.map(str::to_string).to_vec()];
+    for group in groups {
+        rows.push(row(group.group_id.to_string(), Some(group.commits_per_second), &group.calls));
+    }
+    rows.push(row("all".to_string(), None, &node.calls));
     print_table(&rows);
-    let [syncs, p50, p99] =
-        ["syncs_per_second", "sync_p50_ms", "sync_p99_ms"].map(|it| figure(&rates["node"][it]));
-    println!("disk: {syncs} syncs/s, p50 {p50} ms, p99 {p99} ms");
+    let [p50, p99] = [node.sync_p50_ms, node.sync_p99_ms].map(figure);
+    println!("disk: {:.2} syncs/s, p50 {p50} ms, p99 {p99} ms", node.syncs_per_second);
+}
+
+#[derive(Serialize)]
+struct Rates {
+    node: NodeRates,
+    groups: Vec<GroupRates>,
+}
+
+#[derive(Serialize)]
+struct NodeRates {
+    #[serde(flatten)]
+    calls: CallRates,
+    syncs_per_second: f64,
+    sync_p50_ms: Option<f64>,
+    sync_p99_ms: Option<f64>,
+}
+
+#[derive(Serialize)]
+struct GroupRates {
+    #[serde(flatten)]
+    calls: CallRates,
+    commits_per_second: f64,
+    group_id: u64,
+}
+
+#[derive(Serialize)]
+struct CallRates {
+    calls_per_second: f64,
+    failures_per_second: f64,
+    call_p50_ms: Option<f64>,
+    call_p99_ms: Option<f64>,
+    apply_p99_ms: Option<f64>,
 }
 
 /// The readings of the metrics whose differences a screen shows.
@@ -113,32 +143,33 @@ struct MetricsWindow<'a> {
 }
 
 impl MetricsWindow<'_> {
-    fn to_json(&self) -> Value {
-        let mut node = self.of_calls("", None);
-        node["syncs_per_second"] = self.rate("disk_sync_seconds_count", None).into();
-        node["sync_p50_ms"] = self.quantile_ms("disk_sync", None, 0.5).into();
-        node["sync_p99_ms"] = self.quantile_ms("disk_sync", None, 0.99).into();
+    fn rates(&self) -> Rates {
+        let node = NodeRates {
+            calls: self.of_calls("", None),
+            syncs_per_second: self.rate("disk_sync_seconds_count", None),
+            sync_p50_ms: self.quantile_ms("disk_sync", None, 0.5),
+            sync_p99_ms: self.quantile_ms("disk_sync", None, 0.99),
+        };
         // On a node with many groups, a group has series only while it has a problem.
         let name = "group_commit_index";
         let mut ids = self.now.groups(name);
         ids.retain(|id| self.last.series(name, Some(*id)).is_some());
-        let of_group = |group_id| {
-            let mut group = self.of_calls("group_", Some(group_id));
-            group["commits_per_second"] = self.rate(name, Some(group_id)).into();
-            group["group_id"] = group_id.into();
-            group
+        let of_group = |group_id| GroupRates {
+            calls: self.of_calls("group_", Some(group_id)),
+            commits_per_second: self.rate(name, Some(group_id)),
+            group_id,
         };
-        json!({ "node": node, "groups": Vec::from_iter(ids.into_iter().map(of_group)) })
+        Rates { node, groups: ids.into_iter().map(of_group).collect() }
     }
 
-    fn of_calls(&self, prefix: &str, group_id: Option<u64>) -> Value {
-        json!({
-            "calls_per_second": self.rate(&format!("{prefix}calls_total"), group_id),
-            "failures_per_second": self.rate(&format!("{prefix}call_failures_total"), group_id),
-            "call_p50_ms": self.quantile_ms(&format!("{prefix}call"), group_id, 0.5),
-            "call_p99_ms": self.quantile_ms(&format!("{prefix}call"), group_id, 0.99),
-            "apply_p99_ms": self.quantile_ms(&format!("{prefix}apply"), group_id, 0.99),
-        })
+    fn of_calls(&self, prefix: &str, group_id: Option<u64>) -> CallRates {
+        CallRates {
+            calls_per_second: self.rate(&format!("{prefix}calls_total"), group_id),
+            failures_per_second: self.rate(&format!("{prefix}call_failures_total"), group_id),
+            call_p50_ms: self.quantile_ms(&format!("{prefix}call"), group_id, 0.5),
+            call_p99_ms: self.quantile_ms(&format!("{prefix}call"), group_id, 0.99),
+            apply_p99_ms: self.quantile_ms(&format!("{prefix}apply"), group_id, 0.99),
+        }
     }
 
     /// A counter falls if its group or node has restarted. The rate is 0 then.
@@ -191,12 +222,12 @@ mod tests {
         let last = metrics(1000, [900, 900, 900]);
         let mut now = metrics(1050, [900, 904, 905]);
         now.at = last.at + Duration::from_secs(2);
-        let group = &MetricsWindow { oldest: &last, last: &last, now: &now }.to_json()["groups"][0];
+        let rates = MetricsWindow { oldest: &last, last: &last, now: &now }.rates();
         let expected = json!({
             "calls_per_second": 50.0, "failures_per_second": 0.0, "commits_per_second": 0.0,
             "call_p50_ms": 6.625, "call_p99_ms": 10.0, "apply_p99_ms": null, "group_id": 7,
         });
-        assert_eq!(*group, expected);
+        assert_eq!(json!(rates.groups[0]), expected);
         let idle = MetricsWindow { oldest: &now, last: &last, now: &now };
         assert_eq!(idle.quantile_ms("group_call", Some(7), 0.5), None);
     }

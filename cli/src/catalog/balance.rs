@@ -9,9 +9,9 @@ use serde_json::json;
 
 use super::arguments::MoveArguments;
 use super::client::{CatalogClient, is_on};
-use crate::ask::submit;
+use crate::ask::{submit, view};
 use crate::batch;
-use crate::replace::{call, member, view, votes, wait_for_deletions};
+use crate::replace::{call, member, votes, wait_for_deletions};
 use crate::result::CliResult;
 use crate::target::NodeTarget;
 use crate::text::{explain, print_table, some_of};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use libraft::Code;
 use libraft::catalog::{
     Availability, BackupSelection, CatalogGroup, CatalogRequest, HANDLER_NAME, RestoreAction, Zones,
 };
 use libraft::internals::ControlClient;
+use libraft::{Bytes, Code};
 
 use crate::failure::NodeError;
 use crate::result::CliResult;
@@ -37,27 +37,19 @@ impl CatalogClient {
 
     /// Waits for as long as the node does: a move may take hours.
     pub fn call(&self, request: &CatalogRequest) -> CliResult<Vec<CatalogGroup>> {
-        let answer = self.client.call(&request.encode()).wait().map_err(NodeError)?;
-        Ok(CatalogRequest::decode_answer(&answer)?)
+        Ok(CatalogRequest::decode_answer(&self.ask(request)?)?)
     }
 
     pub fn plan_restore(&self, selection: BackupSelection) -> CliResult<Vec<(u64, RestoreAction)>> {
-        let request = CatalogRequest::PlanRestore(selection).encode();
-        Ok(CatalogRequest::decode_plan(&self.client.call(&request).wait().map_err(NodeError)?)?)
+        Ok(CatalogRequest::decode_plan(&self.ask(&CatalogRequest::PlanRestore(selection))?)?)
     }
 
     pub fn availabilities(&self) -> CliResult<BTreeMap<u64, Availability>> {
-        let answer =
-            self.client.call(&CatalogRequest::Availabilities.encode()).wait().map_err(NodeError)?;
-        Ok(CatalogRequest::decode_availabilities(&answer)?)
+        Ok(CatalogRequest::decode_availabilities(&self.ask(&CatalogRequest::Availabilities)?)?)
     }
 
-    /// A node of 1.0.0-rc.1 knows none.
     pub fn zones(&self) -> CliResult<Zones> {
-        match self.client.call(&CatalogRequest::Zones.encode()).wait() {
-            Err(error) if error.code == Code::NewerFormat => Ok(Zones::default()),
-            answer => Ok(CatalogRequest::decode_zones(&answer.map_err(NodeError)?)?),
-        }
+        Ok(CatalogRequest::decode_zones(&self.ask(&CatalogRequest::Zones)?)?)
     }
 
     pub fn list(&self) -> CliResult<Vec<CatalogGroup>> {
@@ -67,6 +59,10 @@ impl CatalogClient {
     /// The id of the catalog's own group, and how many replicas its nodes have yet to delete.
     pub fn id_and_evictions(&self) -> CliResult<(u64, usize)> {
         Ok(CatalogRequest::decode_own(&self.client.call(&CatalogRequest::Own.encode()).wait()?)?)
+    }
+
+    fn ask(&self, request: &CatalogRequest) -> Result<Bytes, NodeError> {
+        self.client.call(&request.encode()).wait().map_err(NodeError)
     }
 }
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use libraft::Code;
 use libraft::internals::control::{ControlAnswer, ControlRequest};
 
-use crate::ask::ask;
+use crate::ask::node_and_health;
 use crate::failure::{NodeError, unexpected};
 use crate::result::CliResult;
 use crate::target::NodeTarget;
-use crate::text::{confirm, explain, shown, text};
+use crate::text::{confirm, explain, shown};
 use crate::via::session;
 
 /// How often the node is asked what the group waits for.
@@ -63,12 +63,11 @@ pub fn begin(target: &NodeTarget, group_id: u64, backup: Option<String>) -> CliR
             Err(RecvTimeoutError::Timeout) => {}
             ended => return Ok(ended?.map(drop).map_err(NodeError)?),
         }
-        let node = ask(&target.via, ControlRequest::Node)?;
-        let mut problems = node["health"]["problems"].as_array().into_iter().flatten();
-        let problem = problems.find(|problem| problem["group_id"] == group_id);
-        if let Some(message) = problem.map(|it| text(&it["message"])).filter(|it| *it != last) {
-            explain(target.json, message);
-            last = message.to_string();
+        let (_, health) = node_and_health(&target.via)?;
+        let problem = health.problems.iter().find(|problem| problem.group_id == Some(group_id));
+        if let Some(message) = problem.map(|it| shown(&it.message)).filter(|it| *it != last) {
+            explain(target.json, &message);
+            last = message;
         }
     }
 }

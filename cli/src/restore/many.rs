@@ -3,20 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use libraft::Code;
 use libraft::catalog::{BackupSelection, CatalogRequest, GroupSpec, RestoreAction};
-use serde_json::{Value, json};
+use libraft::{Backup, Code};
+use serde_json::json;
 
 use super::begin::{begin, check_old_group_is_silent, confirm_old_cluster_is_gone, waiting};
 use super::{RestoreArguments, find, newest, passed_over};
-use crate::ask::{ask, each_group};
+use crate::ask::each_group;
 use crate::batch;
 use crate::catalog::client::CatalogClient;
 use crate::catalog::short_data;
 use crate::failure::CheckResult;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
-use crate::text::{age_of, explain, listed, number, shown, size, some_of, table, text, utc};
+use crate::text::{age_of, explain, listed, shown, size, some_of, table, utc};
 
 /// How many groups are restored at a time.
 const CONCURRENCY: usize = 64;
@@ -42,8 +42,8 @@ struct RestorePlan {
 /// A group that is to be restored.
 struct DueRestore {
     group_id: u64,
-    /// Null if an earlier restore has chosen it.
-    backup: Value,
+    /// `None` if an earlier restore has chosen it.
+    backup: Option<Backup>,
     /// `None` for a group that the program has started itself.
     request: Option<CatalogRequest>,
     members: Vec<u64>,
@@ -63,15 +63,15 @@ pub fn all(restore: &RestoreArguments) -> CliResult<()> {
         catalog.as_ref().map(CatalogClient::id_and_evictions).transpose()?.map(|it| it.0);
     for running in each_group(&target.via)? {
         let running = running?;
-        let group_id = number(&running["status"]["group_id"]);
-        if number(&running["generation"]) != 0 || Some(group_id) == catalog_id {
+        let group_id = running.status.group_id;
+        if running.generation != 0 || Some(group_id) == catalog_id {
             continue;
         }
         plan.elsewhere.retain(|other| *other != group_id);
         plan.only_later.retain(|other| *other != group_id);
-        if number(&running["status"]["term"]) != 0 {
+        if running.status.term != 0 {
             plan.existing.push(group_id);
-            if running["status"]["has_predecessor"] == false {
+            if !running.status.has_predecessor {
                 plan.begun_empty.push(group_id);
             }
             continue;
@@ -80,7 +80,7 @@ pub fn all(restore: &RestoreArguments) -> CliResult<()> {
         if chosen.is_some() {
             plan.chosen.push(group_id);
         }
-        match ask(&target.via, find(group_id, chosen, restore.before)) {
+        match find(&target.via, group_id, chosen, restore.before) {
             Ok(backup) => plan.due.push(DueRestore::of_program(group_id, backup)),
             Err(error) => {
                 plan.failures.insert(group_id, error.to_string());
@@ -99,7 +99,7 @@ pub fn in_catalog(group: &GroupTarget) -> CliResult<Option<(CatalogClient, u64)>
         .ok_or("this node has a catalog: name a group with --group, or restore --all")?;
     for running in each_group(via)? {
         let running = running?;
-        if running["status"]["group_id"] == group_id && number(&running["generation"]) == 0 {
+        if running.status.group_id == group_id && running.generation == 0 {
             return Ok(None);
         }
     }
@@ -152,38 +152,39 @@ pub fn empty_group(catalog: &CatalogClient, group_id: u64) -> CliResult<CatalogR
 }
 
 impl DueRestore {
-    fn of_program(group_id: u64, backup: Value) -> DueRestore {
+    fn of_program(group_id: u64, backup: Backup) -> DueRestore {
+        let backup = Some(backup);
         DueRestore { group_id, backup, request: None, members: Vec::new(), data: String::new() }
     }
 
     fn of_catalog(
         spec: GroupSpec,
-        backup: Value,
+        backup: Option<Backup>,
         request: fn(GroupSpec) -> CatalogRequest,
     ) -> DueRestore {
-        let group_id = spec.group_id;
-        let members = spec.members.clone();
         DueRestore {
-            members,
+            group_id: spec.group_id,
+            members: spec.members.clone(),
+            data: backup.as_ref().map(|it| short_data(&it.data)).unwrap_or_default(),
+            backup,
             request: Some(request(spec)),
-            ..DueRestore::of_program(group_id, backup)
         }
     }
 
     fn row(&self) -> Vec<String> {
-        let made_at = number(&self.backup["made_at_seconds"]);
-        let [made, age, index, size] = if self.backup.is_null() {
-            ["already begun", "-", "-", "-"].map(str::to_string)
-        } else {
-            let index = self.backup["index"].to_string();
-            [utc(made_at), age_of(made_at), index, size(number(&self.backup["bytes"]))]
+        let [made, age, index, size] = match self.backup {
+            None => ["already begun", "-", "-", "-"].map(str::to_string),
+            Some(Backup { made_at_seconds, index, bytes, .. }) => {
+                [utc(made_at_seconds), age_of(made_at_seconds), index.to_string(), size(bytes)]
+            }
         };
         let voters = listed(&self.members);
         vec![self.group_id.to_string(), made, age, index, size, voters, self.data.clone()]
     }
 
     fn gets_fewer_voters(&self) -> bool {
-        self.request.is_some() && (self.members.len() as u64) < number(&self.backup["voters"])
+        let voters = self.members.len() as u64;
+        self.request.is_some() && self.backup.as_ref().is_some_and(|it| voters < it.voters)
     }
 
     /// Returns when the group serves.
@@ -193,13 +194,15 @@ impl DueRestore {
         catalog: Option<&CatalogClient>,
     ) -> CliResult<()> {
         let target = &restore.group.target;
-        if !restore.force && !self.backup.is_null() {
+        if !restore.force && self.backup.is_some() {
             check_old_group_is_silent(target, self.group_id)?;
         }
         if let Some((request, catalog)) = self.request.as_ref().zip(catalog) {
             return catalog.call(request).map(drop);
         }
-        begin(target, self.group_id, Some(text(&self.backup["name"]).to_string()))
+        // Without a name, the group would begin empty.
+        let backup = self.backup.as_ref().ok_or("no backup is chosen")?;
+        begin(target, self.group_id, Some(backup.name.clone()))
     }
 }
 
@@ -213,18 +216,10 @@ impl RestorePlan {
         for (group_id, action) in catalog.plan_restore(selection)? {
             match action {
                 RestoreAction::Restore(spec, backup) => {
-                    let data = short_data(&backup.data);
-                    plan.due.push(DueRestore {
-                        data,
-                        ..DueRestore::of_catalog(spec, json!(backup), request)
-                    });
+                    plan.due.push(DueRestore::of_catalog(spec, Some(*backup), request));
                 }
                 RestoreAction::Begun(spec) => {
-                    plan.due.push(DueRestore::of_catalog(
-                        spec,
-                        Value::Null,
-                        CatalogRequest::Restore,
-                    ));
+                    plan.due.push(DueRestore::of_catalog(spec, None, CatalogRequest::Restore));
                 }
                 RestoreAction::Exists => plan.existing.push(group_id),
                 RestoreAction::NoBackup => plan.deleted.push(group_id),
@@ -242,7 +237,7 @@ impl RestorePlan {
     fn run(mut self, restore: &RestoreArguments, catalog: Option<&CatalogClient>) -> CliResult<()> {
         let target = &restore.group.target;
         self.describe(|line| explain(target.json, line));
-        for warning in self.due.iter().filter_map(|due| passed_over(target, &due.backup)) {
+        for warning in self.due.iter().filter_map(|due| passed_over(target, due.backup.as_ref()?)) {
             explain(target.json, &warning);
         }
         if !self.due.is_empty() {

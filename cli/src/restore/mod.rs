@@ -4,16 +4,19 @@ mod begin;
 mod many;
 
 use clap::Args;
+use libraft::Backup;
 use libraft::backup::Archive;
 use libraft::catalog::BackupSelection;
-use libraft::internals::control::{ControlRequest, GroupCommand};
-use serde_json::{Value, json};
+use libraft::internals::control::{ControlAnswer, ControlRequest};
+use serde_json::json;
 
-use crate::ask::{ask, ask_leader, group_id};
+use crate::ask::{ask, group_id, view};
 use crate::backups::NodeArchive;
+use crate::failure::unexpected;
 use crate::result::CliResult;
 use crate::target::{GroupTarget, NodeTarget};
-use crate::text::{age_of, explain, number, parse_time, size, text, utc};
+use crate::text::{age_of, explain, parse_time, print_json, shown, size, utc};
+use crate::via::Via;
 use begin::{begin, check_old_group_is_silent, confirm_old_cluster_is_gone};
 
 #[derive(Args)]
@@ -61,8 +64,8 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
     }
     let target = &group.target;
     let group_id = unformed_group(group)?;
-    let backup = ask(&target.via, find(group_id, name_in(group_id), *before))?;
-    let name = text(&backup["name"]);
+    let backup = find(&target.via, group_id, name_in(group_id), *before)?;
+    let name = shown(&backup.name);
     explain(target.json, &format!("Group {group_id} will begin with {name}."));
     explain(
         target.json,
@@ -75,9 +78,9 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
     if !force {
         check_old_group_is_silent(target, group_id)?;
     }
-    begin(target, group_id, Some(name.to_string()))?;
+    begin(target, group_id, Some(backup.name.clone()))?;
     if target.json {
-        println!("{backup}");
+        print_json(json!(backup));
     } else {
         println!("group {group_id} is restored, and serves");
     }
@@ -85,10 +88,19 @@ pub fn restore(restore: &RestoreArguments) -> CliResult<()> {
 }
 
 /// Asks for the backup with a name, or else for the last point before a time, or the newest.
-fn find(group_id: u64, backup: Option<String>, before_ms: Option<u64>) -> ControlRequest {
-    match (backup, before_ms) {
+fn find(
+    via: &Via,
+    group_id: u64,
+    backup: Option<String>,
+    before_ms: Option<u64>,
+) -> CliResult<Backup> {
+    let request = match (backup, before_ms) {
         (None, Some(before_ms)) => ControlRequest::RestorableBefore { group_id, before_ms },
         (backup, _) => ControlRequest::Restorable { group_id, backup, before_seconds: None },
+    };
+    match ask(via, request)? {
+        ControlAnswer::Backup(backup) => Ok(backup),
+        _ => Err(unexpected().into()),
     }
 }
 
@@ -129,8 +141,7 @@ pub fn start_empty(group: &GroupTarget, force: bool, yes: bool) -> CliResult<()>
 /// Spares the operator a confirmation. The node refuses a group that exists in any case.
 fn unformed_group(group: &GroupTarget) -> CliResult<u64> {
     let group_id = group_id(group)?;
-    let view = ask_leader(&group.target.via, group_id, GroupCommand::View)?;
-    match number(&view["status"]["term"]) {
+    match view(&group.target.via, group_id)?.status.term {
         0 => Ok(group_id),
         _ => Err(format!("group {group_id} exists, and is left as it is").into()),
     }
@@ -138,12 +149,11 @@ fn unformed_group(group: &GroupTarget) -> CliResult<u64> {
 
 /// Says so if an older formation had gone beyond the beginning of that of `backup`. The restore
 /// does not depend on this look at `backup_to`.
-fn passed_over(target: &NodeTarget, backup: &Value) -> Option<String> {
-    let group_id = backup["group_id"].as_u64()?;
+fn passed_over(target: &NodeTarget, backup: &Backup) -> Option<String> {
+    let group_id = backup.group_id;
     let storage = NodeArchive::of_group(&target.via, group_id).ok()?;
     let formations = Archive::new(&storage).formations(group_id).ok()?;
-    let chosen =
-        formations.iter().position(|(_, it)| json!(it.formation) == backup["formation"])?;
+    let chosen = formations.iter().position(|(_, it)| it.formation == backup.formation)?;
     let (first_index, _) = formations[chosen];
     let (_, older) = formations[..chosen].iter().rfind(|(_, older)| older.index > first_index)?;
     Some(format!(
@@ -157,10 +167,10 @@ fn passed_over(target: &NodeTarget, backup: &Value) -> Option<String> {
 }
 
 /// The size and the age of a backup.
-fn describe(backup: &Value) -> String {
-    let made_at = number(&backup["made_at_seconds"]);
+fn describe(backup: &Backup) -> String {
+    let made_at = backup.made_at_seconds;
     let age = age_of(made_at);
-    let size = size(number(&backup["bytes"]));
-    let index = &backup["index"];
+    let size = size(backup.bytes);
+    let index = backup.index;
     format!("index {index}, made {} UTC, {age} ago, on a full backup of {size}", utc(made_at))
 }
