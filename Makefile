@@ -132,8 +132,8 @@ bench-instructions: raftctl ## count the instructions and messages of one propos
 
 bench-compare: ## compare the working tree with a commit, in alternating turns: BASE=commit
 	@tests/rig/build-commit "$(BASE)" $(PROFILE) cli raftctl
-	$(CARGO_BUILD) -p raftctl
-	@$(BUILD)/raftctl bench --base target/older/raftctl --json $(ARGS) >target/bench-compare.json
+	$(CARGO_BUILD) -p raftctl -p libraft-bench
+	@$(BUILD)/libraft-bench compare $(BUILD)/raftctl target/older/raftctl --json $(ARGS) >target/bench-compare.json
 
 bench-groups: ## measure 10,000 idle groups, and their failover: ARGS="--groups 1000"
 	@$(CARGO_RUN) -p libraft-bench -- groups $(ARGS)

@@ -306,7 +306,7 @@ pub enum CliCommand {
     #[command(after_help = "Examples:
   raftctl bench --sizes 16 --in-flight 1 --modes callback    one row
   raftctl bench --rows sustained --rounds 1                  the sustained rows, once
-  raftctl bench --base old/raftctl --json > results.json     all rows, beside another build")]
+  raftctl bench --json > results.json                        all rows")]
     Bench(BenchOptions),
     #[command(hide = true)]
     BenchMember {
@@ -352,7 +352,7 @@ pub struct BenchOptions {
     /// The default is all modes for the steady rows, and `callback` for the others.
     #[arg(long, value_delimiter = ',')]
     pub modes: Vec<BenchMode>,
-    /// How often each row is measured. A comparison needs at least 3 rounds to mark a difference
+    /// How often each row is measured
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=1000))]
     pub rounds: u64,
     /// How long a steady or TLS row is measured in each round
@@ -361,12 +361,6 @@ pub struct BenchOptions {
     /// How much payload a sustained row proposes in each round. The default is three journals
     #[arg(long, default_value_t = three_journals_mib(), value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
     pub sustained_mib: u64,
-    /// Compare with the raftctl of another build, in alternating turns
-    ///
-    /// A difference is marked if it exceeds the spread of the turns of both builds. Figures that an
-    /// older build cannot report are shown as `-`. Differences do not affect the exit code.
-    #[arg(long, value_name = "RAFTCTL")]
-    pub base: Option<PathBuf>,
     /// Print machine-readable JSON at the end. The tables then go to standard error
     #[arg(long)]
     pub json: bool,

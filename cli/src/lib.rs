@@ -21,7 +21,7 @@ mod backup;
 mod backups;
 mod batch;
 #[cfg(target_os = "linux")]
-mod bench;
+pub mod bench;
 mod call;
 mod catalog;
 mod disk;

@@ -1,70 +1,33 @@
 //! `raftctl bench` with very short turns. Nothing here depends on the measured times.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::path::Path;
+use std::process::Command;
 
 use serde_json::Value;
-
-const RAFTCTL: &str = env!("CARGO_BIN_EXE_raftctl");
-
-fn folder(name: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("bench-{name}"));
-    fs::create_dir_all(&path).unwrap();
-    path
-}
-
-/// Runs one round, with a base that is the shell script `base`. Returns the rows.
-fn compare(name: &str, base: &str, arguments: &str) -> (Output, Vec<Value>) {
-    let folder = folder(name);
-    let script = folder.join("raftctl");
-    fs::write(&script, format!("#!/bin/bash\n{base}\n")).unwrap();
-    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
-    let mut command = Command::new(RAFTCTL);
-    command.args(["bench", "--json", "--rounds", "1", "--seconds", "0.1"]);
-    command.arg("--directory").arg(&folder).arg("--base").arg(&script);
-    let output = command.args(arguments.split(' ')).output().unwrap();
-    eprintln!("{}", String::from_utf8_lossy(&output.stderr));
-    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(fs::read_dir(&folder).unwrap().count(), 1, "the data is deleted");
-    fs::remove_dir_all(&folder).unwrap();
-    (output, document["rows"].as_array().unwrap().clone())
-}
 
 fn value(figures: &Value, key: &str) -> f64 {
     figures[key]["value"].as_f64().unwrap_or_else(|| panic!("no {key} in {figures}"))
 }
 
 #[test]
-fn what_an_older_build_cannot_report_is_absent_and_the_rest_is_measured_from_outside() {
-    // Reduces the answers of this build to version 1 of the protocol.
-    let base = format!(
-        r#"exec '{RAFTCTL}' "$@" > >(sed -uE 's/^started .*/started/; s/^(([^ ]+ ){{3}}[^ ]+) .*/\1/')"#
-    );
+fn each_row_has_its_figures_and_the_data_is_deleted() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-rows");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+    command.args(["bench", "--json", "--rounds", "1", "--seconds", "0.1"]);
     let arguments = "--rows steady,sustained --sizes 16384 --in-flight 8 --sustained-mib 4";
-    let (output, rows) = compare("older", &base, arguments);
-    assert!(output.status.success());
-    let [default, evaluate, steady, sustained] = &rows[..] else { panic!("{rows:?}") };
-    assert!(default["base"]["p50_us"].is_null() && default["base"]["failure"].is_null());
-    for row in [default, evaluate, steady, sustained] {
-        assert_eq!(value(&row["this"], "refused"), 0.0);
-        assert!(value(&row["this"], "p999_us") >= value(&row["this"], "p99_us"));
-        assert!(row["base"]["p999_us"].is_null() && row["base"]["refused"].is_null());
-    }
-    for build in ["this", "base"] {
-        assert!(value(&steady[build], "written_per_byte") > 0.5, "each member writes each byte");
-        assert!(value(&sustained[build], "written_per_byte") > 0.0);
-    }
-    assert!(steady["base"]["p99_us"].is_object());
-    assert!(value(&sustained["base"], "payload_of_disk") > 0.0);
-}
+    let output =
+        command.args(arguments.split(' ')).arg("--directory").arg(&folder).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    std::fs::remove_dir(&folder).expect("the data is deleted");
 
-#[test]
-fn a_base_that_fails_does_not_hide_the_results_of_this_build() {
-    let (output, rows) = compare("failing", "exit 1", "--sizes 16 --in-flight 2 --modes default");
-    assert!(!output.status.success());
-    let [row] = &rows[..] else { panic!("only one row was asked for: {rows:?}") };
-    assert!(row["base"]["failure"].is_string() && row["base"]["p50_us"].is_null());
-    assert!(row["this"]["failure"].is_null() && row["this"]["p50_us"].is_object());
+    let document: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let rows = Vec::from_iter(document["rows"].as_array().unwrap().iter().map(|row| &row["this"]));
+    let [_default, _evaluate, steady, sustained] = rows[..] else { panic!("{rows:?}") };
+    for row in rows {
+        assert_eq!(value(row, "refused"), 0.0);
+        assert!(value(row, "p999_us") >= value(row, "p99_us"));
+    }
+    assert!(value(steady, "written_per_byte") > 0.5, "each member writes each byte");
+    assert!(value(sustained, "written_per_byte") > 0.0);
+    assert!(value(sustained, "payload_of_disk") > 0.0);
 }

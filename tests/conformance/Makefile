@@ -14,7 +14,7 @@ export CARGO_TARGET_DIR := $(abspath $(TARGET))
 export PATH := $(CARGO_TARGET_DIR)/tools/bin:$(PATH)
 CARGO_BUILD := cargo build --locked --profile $(PROFILE)
 
-.PHONY: all scenarios exit-matrix bench raftctl examples $(ALL) always
+.PHONY: all scenarios exit-matrix bench rust-member examples $(ALL) always
 
 all: $(or $(DRIVERS),$(ALL))
 	$(CARGO_BUILD) -p libraft-conformance
@@ -22,9 +22,9 @@ all: $(or $(DRIVERS),$(ALL))
 scenarios exit-matrix bench: all
 	@cd $(ROOT) && exec target/$(FOLDER)/conformance $@ --profile $(PROFILE) $(DRIVERS:%=--driver %) $(ARGS)
 
-bench: raftctl
-raftctl:
-	$(CARGO_BUILD) -p raftctl
+bench: rust-member
+rust-member:
+	$(CARGO_BUILD) -p libraft-bench
 
 # For `make demo-mixed`.
 examples: $(BUILD)/kv-c $(BUILD)/kv-cpp java

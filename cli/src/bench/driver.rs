@@ -7,8 +7,8 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
 use libraft::{Code, Group};
-use libraft_rig::bench::{Answer, Histogram};
 
+use super::histogram::Histogram;
 use crate::result::CliResult;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -31,6 +31,23 @@ pub struct Load {
     pub bytes: usize,
     pub in_flight: usize,
     pub mode: Mode,
+}
+
+/// What the leader reports about a load.
+pub struct Answer {
+    proposals: f64,
+    seconds: f64,
+    pub p50_us: f64,
+    pub p99_us: f64,
+    pub p999_us: f64,
+    /// How many proposals were refused with `Busy`.
+    pub refused: f64,
+}
+
+impl Answer {
+    pub fn per_second(&self) -> f64 {
+        self.proposals / self.seconds
+    }
 }
 
 /// How long the proposals in flight may take to complete after the end of the measurement.
@@ -244,8 +261,8 @@ impl BenchRun {
             seconds: length.as_secs_f64(),
             p50_us: state.histogram.quantile_us(0.5),
             p99_us: state.histogram.quantile_us(0.99),
-            p999_us: Some(state.histogram.quantile_us(0.999)),
-            refused: Some(state.refused as f64),
+            p999_us: state.histogram.quantile_us(0.999),
+            refused: state.refused as f64,
         })
     }
 
@@ -319,6 +336,28 @@ impl MeasuredWindow {
     }
 }
 
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Answer { proposals, seconds, p50_us, p99_us, p999_us, refused } = self;
+        write!(f, "{proposals} {seconds} {p50_us} {p99_us} {p999_us} {refused}")
+    }
+}
+
+impl FromStr for Answer {
+    type Err = String;
+
+    /// Ignores further numbers, which a later version may add.
+    fn from_str(line: &str) -> Result<Answer, String> {
+        let numbers: Result<Vec<f64>, _> = line.split(' ').map(str::parse).collect();
+        match numbers.as_deref() {
+            Ok(&[proposals, seconds, p50_us, p99_us, p999_us, refused, ..]) => {
+                Ok(Answer { proposals, seconds, p50_us, p99_us, p999_us, refused })
+            }
+            _ => Err(format!("the leader answered '{line}'")),
+        }
+    }
+}
+
 /// The form of a load in the commands of a member.
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -361,8 +400,8 @@ mod tests {
     use libraft::{GroupOptions, InitialMember, Node, NodeOptions};
 
     use super::*;
+    use crate::bench::folder::Folder;
     use crate::bench::member::Counter;
-    use libraft_rig::bench::Folder;
 
     #[test]
     fn a_refusal_is_counted_although_the_call_is_repeated() {
@@ -389,9 +428,9 @@ mod tests {
         let load = Load { bytes: 1, in_flight: 8, mode: Mode::Batch(4) };
         let run = BenchRun::new(group, &load, MeasuredWindow::open());
         run.propose(Instant::now());
-        assert_eq!(run.result(Duration::ZERO).unwrap().refused, Some(0.0));
+        assert_eq!(run.result(Duration::ZERO).unwrap().refused, 0.0);
         run.propose(Instant::now());
-        assert_eq!(run.result(Duration::ZERO).unwrap().refused, Some(4.0));
+        assert_eq!(run.result(Duration::ZERO).unwrap().refused, 4.0);
         node.close().wait().unwrap();
     }
 

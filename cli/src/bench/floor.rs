@@ -12,17 +12,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use libraft::internals::disk::{BLOCK_BYTES, DirectWriter, Disk, File, FileSystem, OpenMode};
-use libraft_rig::Process;
-use libraft_rig::bench::Histogram;
 
-use crate::program::own_program;
+use super::histogram::Histogram;
+use super::process::Process;
 use crate::result::CliResult;
 
 const SPIN: Duration = Duration::from_micros(200);
 const FILE_BYTES: usize = 16 << 20;
 
 /// The median time of one replicated write of `bytes`, in microseconds.
-pub fn measure_p50_us(directory: &Path, bytes: usize, seconds: f64) -> CliResult<f64> {
+pub fn measure_p50_us(
+    program: &Path,
+    directory: &Path,
+    bytes: usize,
+    seconds: f64,
+) -> CliResult<f64> {
     let mut blocks = Blocks::new(&directory.join("floor-0"), bytes)?;
     let bytes = bytes.to_string();
     let mut processes = Vec::new();
@@ -30,10 +34,10 @@ pub fn measure_p50_us(directory: &Path, bytes: usize, seconds: f64) -> CliResult
     for number in ["1", "2"] {
         let path = directory.join(format!("floor-{number}"));
         let path = path.to_str().ok_or("the directory's name is not UTF-8")?;
-        let mut command = std::process::Command::new(own_program()?);
+        let mut command = std::process::Command::new(program);
         command.args(["bench-floor-peer", path, &bytes]);
-        let mut process = Process::piped(command)?;
-        let stream = TcpStream::connect(process.read_line(Duration::MAX)?)?;
+        let mut process = Process::start(command)?;
+        let stream = TcpStream::connect(process.read_line()?)?;
         stream.set_nodelay(true)?;
         stream.set_nonblocking(true)?;
         peers.push(EchoPeer { stream, answered: 0 });

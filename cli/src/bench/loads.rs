@@ -4,13 +4,30 @@ use clap::ValueEnum as _;
 
 use super::driver::{Load, Mode};
 use crate::arguments::{BenchMode, BenchOptions, BenchRows};
+use crate::result::CliResult;
 
 /// The number of proposals in each call of a batched row.
 const BATCH: usize = 64;
 
+/// Each kind of rows to measure, with its loads.
+pub fn tables(options: &BenchOptions) -> CliResult<Vec<(BenchRows, Vec<Load>)>> {
+    let tables = Vec::from_iter(kinds(options).into_iter().map(|kind| (kind, of(kind, options))));
+    if tables.iter().any(|(_, loads)| loads.is_empty()) {
+        return Err("no row has these modes: `thread` needs 1 in flight, and `batch` 64".into());
+    }
+    Ok(tables)
+}
+
+/// The sets of loads that take turns with each other, and share their reference.
+pub fn sets(kind: BenchRows, loads: &[Load]) -> impl Iterator<Item = &[Load]> {
+    let is_steady = matches!(kind, BenchRows::Steady);
+    let is_single = |load: &Load| load.in_flight == 1;
+    loads.chunk_by(move |a, b| is_steady && a.bytes == b.bytes && is_single(a) == is_single(b))
+}
+
 /// The kinds of rows to measure. Whoever names a load wants a short run, so then the default is
 /// only the steady rows.
-pub fn kinds(options: &BenchOptions) -> Vec<BenchRows> {
+fn kinds(options: &BenchOptions) -> Vec<BenchRows> {
     if !options.rows.is_empty() {
         options.rows.clone()
     } else if names_loads(options) || !options.modes.is_empty() {
@@ -21,7 +38,7 @@ pub fn kinds(options: &BenchOptions) -> Vec<BenchRows> {
 }
 
 /// The loads of one kind of rows, grouped by size.
-pub fn of(kind: BenchRows, options: &BenchOptions) -> Vec<Load> {
+fn of(kind: BenchRows, options: &BenchOptions) -> Vec<Load> {
     let default_modes: &[BenchMode] = match kind {
         BenchRows::Steady => BenchMode::value_variants(),
         BenchRows::Sustained | BenchRows::Tls => &[BenchMode::Callback],

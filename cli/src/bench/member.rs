@@ -1,35 +1,23 @@
 //! One member of the benchmark's cluster: a process that reads commands as lines from its input.
 //!
-//! - `start <id>=<address> ...` forms the group.
+//! - `start <id>=<address> ...` forms the group, and prints `started` and the protocol's version.
 //! - `run <bytes> <in flight> <mode> <seconds>` measures a load; only the leader is asked for it.
+//!   It prints the proposals, the seconds, p50, p99 and p99.9 in microseconds, and the refusals.
+//! - `begin <bytes> <in flight> <mode>` starts a load without answering. The next line must be
+//!   `end`, which is answered like `run`, for the whole time since `begin`.
 //! - `role` prints the role of the member.
 //! - `applied` prints the index up to which the member has applied.
 //! - `cpu` prints the seconds of CPU time used so far.
-//! - `state` prints the totals of the checksum state machine.
-//!
-//! Version 2 of the protocol answers `start` with `started 2`, reports p99.9 and refusals, and has
-//! these commands too. Never change an existing command: `raftctl bench --base` sends it to other
-//! builds.
-//!
-//! - `begin <bytes> <in flight> <mode>` starts a load without answering. The next line must be
-//!   `end`, which is answered like `run`, for the whole time since `begin`.
 //! - `restores` prints how many snapshots the member has restored.
 //!
-//! Version 3 has the mode `default`. It is meant for a member whose state machine is not quick,
-//! because its environment has `BENCH_MACHINE=default`. An older build ignores the variable, and so
-//! gets as far as to report its version. `BENCH_TICK_MS` sets `tick_ms`, for a member that valgrind
-//! slows down.
+//! The process exits at the end of its input. Never change an existing command:
+//! `make bench-compare` sends it to other builds.
 //!
-//! Version 4 has the mode `evaluate`, for `BENCH_MACHINE=evaluate`. An entry then has many
-//! requests, so `applied` prints their number.
-//!
-//! The process exits at the end of its input.
-//!
-//! With `checksum` as its first argument the process is the Rust member in the benchmark that
-//! compares languages (tests/conformance/PROTOCOL.md).
+//! The state machine is quick, unless `BENCH_MACHINE` is `default` or `evaluate`, for the modes of
+//! these names. With `evaluate` an entry has many requests, so `applied` prints their number.
+//! `BENCH_TICK_MS` sets `tick_ms`, for a member that valgrind slows down.
 
 use std::io::Read as _;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -39,16 +27,17 @@ use libraft::machine::{
     AppliedEntry, Batch, Evaluation, Machine, MachineResult, SnapshotReader, SnapshotWriter,
     StateMachine,
 };
-use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, Role};
-use libraft_rig::bench::Answer;
+use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions};
 
-use super::checksum::Checksum;
-use super::driver::{self, Load};
+use super::driver::{self, Answer, Load};
 use crate::result::CliResult;
 
 const GROUP: u64 = 1;
+/// Rises with each new command or mode.
 const PROTOCOL_VERSION: u32 = 4;
 pub const MACHINE_VARIABLE: &str = "BENCH_MACHINE";
+/// How long an expected event may take. This is generous, because the host may be busy.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Counts entries. The result of an entry is the count.
 #[derive(Default)]
@@ -133,57 +122,63 @@ fn counts(before: u64, after: u64) -> impl Iterator<Item = Bytes> {
 }
 
 pub fn run(arguments: &[String]) -> CliResult<()> {
-    let (node_id, directory, cluster_key, reads) = match arguments {
-        [node_id, directory] => (node_id, directory, "", false),
-        [checksum, node_id, directory] if checksum == "checksum" => (node_id, directory, "", true),
-        [node_id, directory, cluster_key] => (node_id, directory, &**cluster_key, false),
+    let restores = Arc::new(AtomicU64::new(0));
+    let requests = Arc::new(AtomicU64::new(0));
+    let name = std::env::var(MACHINE_VARIABLE).unwrap_or_default();
+    let machine = match name.as_str() {
+        "evaluate" => RequestCounter { count: requests.clone(), restores: restores.clone() }.into(),
+        _ => Counter { count: 0, is_quick: name != "default", restores: restores.clone() }.into(),
+    };
+    serve(arguments, machine, |command| match command {
+        "applied" if name == "evaluate" => Some(requests.load(Ordering::Relaxed).to_string()),
+        "restores" => Some(restores.load(Ordering::Relaxed).to_string()),
+        _ => None,
+    })
+}
+
+/// Runs a member with any state machine. `of_machine` answers the commands that depend on it.
+pub fn serve(
+    arguments: &[String],
+    machine: Machine,
+    of_machine: impl Fn(&str) -> Option<String>,
+) -> CliResult<()> {
+    let (node_id, directory, cluster_key) = match arguments {
+        [node_id, directory] => (node_id, directory, ""),
+        [node_id, directory, cluster_key] => (node_id, directory, &**cluster_key),
         _ => return Err("bench-member needs a node id and a directory".into()),
     };
     let defaults = NodeOptions::default();
     let node = Node::open(NodeOptions {
         cluster: "bench".to_string(),
         node_id: node_id.parse()?,
-        directory: PathBuf::from(directory),
+        directory: directory.into(),
         cluster_key: cluster_key.to_string(),
         tick_ms: std::env::var("BENCH_TICK_MS").map_or(Ok(defaults.tick_ms), |ms| ms.parse())?,
         ..defaults
     })?;
     println!("{}", node.status()?.address);
-    let checksum = Checksum::default();
-    let totals = checksum.totals();
-    let restores = Arc::new(AtomicU64::new(0));
-    let requests = Arc::new(AtomicU64::new(0));
-    let name = std::env::var(MACHINE_VARIABLE).unwrap_or_default();
-    let mut machine: Option<Machine> = Some(match name.as_str() {
-        _ if reads => checksum.into(),
-        "evaluate" => RequestCounter { count: requests.clone(), restores: restores.clone() }.into(),
-        _ => Counter { count: 0, is_quick: name != "default", restores: restores.clone() }.into(),
-    });
+    let mut machine = Some(machine);
     let mut group = None;
     while let Some(line) = next_line()? {
         let words: Vec<&str> = line.split(' ').collect();
+        if let Some(answer) = of_machine(words[0]) {
+            println!("{answer}");
+            continue;
+        }
         match (words[0], &group) {
             ("start", _) => {
                 let machine = machine.take().ok_or("the group was started before")?;
                 group = Some(start(&node, &words[1..], machine)?);
                 println!("started {PROTOCOL_VERSION}");
             }
-            ("role", Some(group)) => println!("{:?}", role(group)?),
-            ("applied", _) if name == "evaluate" => {
-                println!("{}", requests.load(Ordering::Relaxed))
-            }
+            ("role", Some(group)) => println!("{:?}", group.status()?.role),
             ("applied", Some(group)) => println!("{}", applied(group)?),
             ("run", Some(group)) => println!("{}", measure(group, &words[1..])?),
             ("begin", Some(group)) => {
                 let wait_for_end = || drop(next_line());
                 println!("{}", driver::sustain(group, &load(&words[1..])?, wait_for_end)?);
             }
-            ("restores", _) => println!("{}", restores.load(Ordering::Relaxed)),
-            ("state", _) => {
-                let crc = totals.crc.load(Ordering::Relaxed);
-                println!("{} {crc}", totals.count.load(Ordering::Relaxed));
-            }
-            ("cpu", _) => println!("{}", cpu_seconds()?),
+            ("cpu", _) => println!("{}", cpu_seconds()),
             _ => return Err(format!("'{line}' is not understood").into()),
         }
     }
@@ -211,12 +206,8 @@ fn start(node: &Node, members: &[&str], machine: Machine) -> CliResult<Group> {
     let initial_members = initial_members(members)?;
     let options = GroupOptions { group_id: GROUP, initial_members, ..GroupOptions::default() };
     let group = node.start_group(options, machine)?;
-    group.wait_ready(libraft_rig::TIMEOUT).wait()?;
+    group.wait_ready(TIMEOUT).wait()?;
     Ok(group)
-}
-
-fn role(group: &Group) -> CliResult<Role> {
-    Ok(group.status()?.role)
 }
 
 fn applied(group: &Group) -> CliResult<u64> {
@@ -240,14 +231,7 @@ fn load(words: &[&str]) -> CliResult<Load> {
 }
 
 /// The user and system time of this process in seconds, over all threads.
-fn cpu_seconds() -> CliResult<f64> {
-    let mut usage = std::mem::MaybeUninit::<libc::rusage>::uninit();
-    // SAFETY: `usage` is valid for writing.
-    if unsafe { libc::getrusage(libc::RUSAGE_SELF, usage.as_mut_ptr()) } != 0 {
-        return Err(std::io::Error::last_os_error().into());
-    }
-    // SAFETY: `getrusage` succeeded and filled it in.
-    let usage = unsafe { usage.assume_init() };
-    let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
-    Ok(seconds(usage.ru_utime) + seconds(usage.ru_stime))
+fn cpu_seconds() -> f64 {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }

@@ -1,29 +1,32 @@
 //! `raftctl bench`: measures three replicas on one host, and compares them with what the host can
-//! do without Raft (the *floor*).
+//! do without Raft (the *floor*). The public modules also serve the project's other benchmarks.
 
-use libraft_rig::bench::{Folder, refuse_memory};
-
-pub mod checksum;
-pub mod cluster;
-pub mod context;
+mod cluster;
+pub mod disk;
 pub mod driver;
 pub mod figures;
-pub mod floor;
+mod floor;
+pub mod folder;
+pub mod histogram;
 pub mod loads;
 pub mod member;
+mod process;
 pub mod report;
-pub mod steady;
-pub mod sustained;
+mod steady;
+mod sustained;
 pub mod turns;
+pub mod usage;
 
-use crate::arguments::{BenchOptions, BenchRows, CliCommand};
+pub use crate::arguments::BenchOptions;
+use crate::arguments::CliCommand;
 use crate::program::own_program;
 use crate::result::CliResult;
-use context::Bench;
-use report::Report;
+use folder::Folder;
+use report::{Report, ResultTable};
+use turns::Bench;
 
 /// Runs one of the commands whose names begin with `bench`.
-pub fn run_command(command: CliCommand) -> CliResult<()> {
+pub(crate) fn run_command(command: CliCommand) -> CliResult<()> {
     match command {
         CliCommand::Bench(options) => run(&options),
         CliCommand::BenchMember { arguments } => member::run(&arguments),
@@ -33,27 +36,27 @@ pub fn run_command(command: CliCommand) -> CliResult<()> {
 }
 
 fn run(options: &BenchOptions) -> CliResult<()> {
-    let mut programs = vec![own_program()?];
-    if let Some(base) = &options.base {
-        let missing = |error| format!("--base {}: {error}", base.display());
-        programs.push(base.canonicalize().map_err(missing)?);
-    }
-    let tables: Vec<_> =
-        loads::kinds(options).into_iter().map(|kind| (kind, loads::of(kind, options))).collect();
-    if tables.iter().any(|(_, loads)| loads.is_empty()) {
-        return Err("no row has these modes: `thread` needs 1 in flight, and `batch` 64".into());
-    }
-    let folder = Folder::create(&options.directory)
-        .map_err(|error| format!("no folder in {}: {error}", options.directory.display()))?;
-    refuse_memory(folder.path())?;
-    let bench = Bench { options, directory: folder.path(), programs };
-    let mut report = Report::start(&bench)?;
-    for (kind, loads) in &tables {
-        match kind {
-            BenchRows::Steady => steady::run(&bench, loads, &mut report)?,
-            BenchRows::Sustained => sustained::run(&bench, loads, &mut report)?,
-            BenchRows::Tls => steady::run_tls(&bench, loads, &mut report)?,
+    let program = own_program()?;
+    let tables = loads::tables(options)?;
+    let folder = Folder::on_disk(&options.directory)?;
+    let mut report = Report::start(options, folder.path())?;
+    for (kind, loads) in tables {
+        let table = ResultTable::of(kind);
+        report.begin(table)?;
+        let mut bench = Bench::new(kind, options, &program, folder.path());
+        for loads in loads::sets(kind, &loads) {
+            let mut rows = vec![Ok(Vec::new()); loads.len()];
+            for _ in 0..options.rounds {
+                let reference = bench.reference(&loads[0])?;
+                for (load, row) in loads.iter().zip(&mut rows) {
+                    bench.add_turn(row, load, reference);
+                }
+            }
+            for (load, row) in loads.iter().zip(&rows) {
+                report.add(table, load, row)?;
+            }
         }
+        bench.stop()?;
     }
     report.finish()
 }

@@ -1,17 +1,17 @@
 //! Prints the rows as they are measured, and collects them for the JSON output.
 
 use std::io::{self, Write};
+use std::path::Path;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::context::Bench;
-use super::figures::{Figure, FigureSummary, Trend};
-use super::turns::ResultRow;
+use super::driver::Load;
+use super::figures::{Figure, FigureSummary};
+use super::turns::Turns;
+use super::{steady, sustained};
+use crate::arguments::{BenchOptions, BenchRows};
+use crate::failure::CheckResult;
 use crate::result::CliResult;
-
-/// The names of `Bench::programs`.
-const BUILDS: [&str; 2] = ["this", "base"];
-const ABSENT: &str = "-";
 
 /// One kind of rows.
 pub struct ResultTable {
@@ -21,104 +21,68 @@ pub struct ResultTable {
     pub figures: &'static [&'static Figure],
 }
 
-pub struct Report<'a> {
-    bench: &'a Bench<'a>,
+impl ResultTable {
+    pub fn of(kind: BenchRows) -> &'static ResultTable {
+        match kind {
+            BenchRows::Steady => &steady::STEADY,
+            BenchRows::Sustained => &sustained::SUSTAINED,
+            BenchRows::Tls => &steady::TLS,
+        }
+    }
+
+    pub fn row_json(&self, load: &Load, turns: &Turns) -> Value {
+        json!({
+            "kind": self.kind,
+            "bytes": load.bytes,
+            "in_flight": load.in_flight,
+            "mode": load.mode.to_string(),
+            "this": self.figures_json(turns),
+        })
+    }
+
+    pub fn figures_json(&self, turns: &Turns) -> Value {
+        let mut object = json!({ "failure": turns.as_ref().err() });
+        for figure in self.figures {
+            object[figure.key] = json!(summary(figure, turns));
+        }
+        object
+    }
+}
+
+pub(super) struct Report<'a> {
+    options: &'a BenchOptions,
     text: Box<dyn Write>,
     rows: Vec<Value>,
-    /// A line for each figure in which this build is worse than the base.
-    regressions: Vec<String>,
     failures: usize,
 }
 
 impl<'a> Report<'a> {
-    pub fn start(bench: &'a Bench) -> io::Result<Report<'a>> {
-        let mut text: Box<dyn Write> =
-            if bench.options.json { Box::new(io::stderr()) } else { Box::new(io::stdout()) };
-        writeln!(text, "directory {}", bench.directory.display())?;
-        writeln!(
-            text,
-            "Each figure is the median of {} turns, and `refused` and `restores` are sums.\n\
-             written x, device x: bytes for each byte of payload, as counted for the members and \
-             by the device",
-            bench.options.rounds
-        )?;
-        if let Some(base) = &bench.options.base {
-            writeln!(
-                text,
-                "base: {}\nspread: the largest turn minus the smallest. A difference beyond both \
-                 spreads is marked.",
-                base.display()
-            )?;
-        }
-        Ok(Report { bench, text, rows: Vec::new(), regressions: Vec::new(), failures: 0 })
+    pub fn start(options: &'a BenchOptions, directory: &Path) -> io::Result<Report<'a>> {
+        let text = begin_text(options, directory)?;
+        Ok(Report { options, text, rows: Vec::new(), failures: 0 })
     }
 
     /// Prints the title and the headings of a table.
     pub fn begin(&mut self, table: &ResultTable) -> io::Result<()> {
         writeln!(self.text, "\n{}", table.title)?;
-        if self.is_comparison() {
-            return self.comparison_line(["", "base", "spread", "this", "spread", "change", ""]);
-        }
         let headings = table.figures.iter().map(|figure| figure.heading.to_string());
         self.table_line(table, ["bytes", "in flight", "mode"], headings)
     }
 
-    pub fn add(&mut self, table: &ResultTable, rows: &[ResultRow]) -> io::Result<()> {
-        for row in rows {
-            if self.is_comparison() {
-                self.print_comparison(table, row)?;
-            } else {
-                self.print_row(table, row)?;
-            }
-            for (build, turns) in BUILDS.iter().zip(&row.builds) {
-                if let Err(failure) = turns {
-                    self.failures += 1;
-                    writeln!(self.text, "  FAILED ({build}): {failure}")?;
-                }
-            }
-            self.rows.push(row_json(table, row));
+    pub fn add(&mut self, table: &ResultTable, load: &Load, turns: &Turns) -> io::Result<()> {
+        let names = [load.bytes.to_string(), load.in_flight.to_string(), load.mode.to_string()];
+        let cells = table.figures.iter().map(|figure| cell(figure, turns));
+        self.table_line(table, names.each_ref().map(String::as_str), cells)?;
+        if let Err(failure) = turns {
+            self.failures += 1;
+            writeln!(self.text, "  FAILED (this): {failure}")?;
         }
+        self.rows.push(table.row_json(load, turns));
         Ok(())
     }
 
-    /// Prints the regressions and the JSON. Fails if a row could not be measured.
-    pub fn finish(mut self) -> CliResult<()> {
-        if self.is_comparison() {
-            writeln!(self.text, "\nfigures marked as worse: {}", self.regressions.len())?;
-            for line in &self.regressions {
-                writeln!(self.text, "  {line}")?;
-            }
-        }
-        let options = self.bench.options;
-        if options.json {
-            let document = json!({
-                "version": env!("CARGO_PKG_VERSION"),
-                "base": options.base.as_ref().map(|base| base.display().to_string()),
-                "rounds": options.rounds,
-                "seconds": options.seconds,
-                "sustained_mib": options.sustained_mib,
-                "rows": self.rows,
-            });
-            writeln!(io::stdout(), "{document:#}")?;
-        }
-        match self.failures {
-            0 => Ok(()),
-            count => Err(crate::failure::CheckResult(format!(
-                "{count} of the measurements failed: see FAILED above"
-            ))
-            .into()),
-        }
-    }
-
-    fn is_comparison(&self) -> bool {
-        self.bench.options.base.is_some()
-    }
-
-    fn print_row(&mut self, table: &ResultTable, row: &ResultRow) -> io::Result<()> {
-        let load = &row.load;
-        let load = [load.bytes.to_string(), load.in_flight.to_string(), load.mode.to_string()];
-        let cells = table.figures.iter().map(|figure| value(figure, &summary(figure, row, 0)));
-        self.table_line(table, load.each_ref().map(String::as_str), cells)
+    pub fn finish(self) -> CliResult<()> {
+        conclude(self.options, None, &self.rows, self.failures)
     }
 
     fn table_line(
@@ -133,99 +97,56 @@ impl<'a> Report<'a> {
         }
         writeln!(self.text, "{line}")
     }
+}
 
-    fn print_comparison(&mut self, table: &ResultTable, row: &ResultRow) -> io::Result<()> {
-        let load = &row.load;
-        let name = format!("{} bytes, {} in flight, {}", load.bytes, load.in_flight, load.mode);
-        writeln!(self.text, "{name}")?;
-        for figure in table.figures {
-            let this = summary(figure, row, 0);
-            let base = summary(figure, row, 1);
-            if this.is_none() && base.is_none() {
-                continue;
-            }
-            let change = match (&this, &base) {
-                (Some(this), Some(base)) if base.value > 0.0 => {
-                    format!("{:+.0}%", (this.value / base.value - 1.0) * 100.0)
-                }
-                _ => ABSENT.to_string(),
-            };
-            let verdict = verdict(figure, row);
-            let mark = match verdict {
-                Some(Trend::Better) => "better",
-                Some(Trend::Worse) => "<<< WORSE",
-                None => "",
-            };
-            let heading = figure.heading;
-            let from = value(figure, &base);
-            let to = value(figure, &this);
-            let spreads = [spread(figure, &base), spread(figure, &this)];
-            self.comparison_line([heading, &from, &spreads[0], &to, &spreads[1], &change, mark])?;
-            if verdict == Some(Trend::Worse) {
-                self.regressions.push(format!("{}, {name}: {heading} {from} -> {to}", table.kind));
-            }
-        }
-        Ok(())
+/// Prints the legend, and returns the stream for the tables.
+pub fn begin_text(options: &BenchOptions, directory: &Path) -> io::Result<Box<dyn Write>> {
+    let mut text: Box<dyn Write> =
+        if options.json { Box::new(io::stderr()) } else { Box::new(io::stdout()) };
+    writeln!(text, "directory {}", directory.display())?;
+    writeln!(
+        text,
+        "Each figure is the median of {} turns, and `refused` and `restores` are sums.\n\
+         written x, device x: bytes for each byte of payload, as counted for the members and by \
+         the device",
+        options.rounds
+    )?;
+    Ok(text)
+}
+
+/// Prints the JSON, and fails if a row could not be measured. `base` is the build that the rows
+/// were compared with.
+pub fn conclude(
+    options: &BenchOptions,
+    base: Option<&str>,
+    rows: &[Value],
+    failures: usize,
+) -> CliResult<()> {
+    if options.json {
+        let document = json!({
+            "version": env!("CARGO_PKG_VERSION"),
+            "base": base,
+            "rounds": options.rounds,
+            "seconds": options.seconds,
+            "sustained_mib": options.sustained_mib,
+            "rows": rows,
+        });
+        writeln!(io::stdout(), "{document:#}")?;
     }
-
-    fn comparison_line(&mut self, cells: [&str; 7]) -> io::Result<()> {
-        let [figure, base, base_spread, this, this_spread, change, mark] = cells;
-        let line = format!(
-            "  {figure:<14} {base:>10} {base_spread:>7} {this:>10} {this_spread:>7} {change:>7}  \
-             {mark}"
-        );
-        writeln!(self.text, "{}", line.trim_end())
+    if failures > 0 {
+        let message = format!("{failures} of the measurements failed: see FAILED above");
+        return Err(CheckResult(message).into());
     }
+    Ok(())
 }
 
-fn summary(figure: &Figure, row: &ResultRow, build: usize) -> Option<FigureSummary> {
-    figure.summarise(row.builds.get(build)?.as_ref().ok()?)
+pub fn summary(figure: &Figure, turns: &Turns) -> Option<FigureSummary> {
+    figure.summarise(turns.as_ref().ok()?)
 }
 
-fn verdict(figure: &Figure, row: &ResultRow) -> Option<Trend> {
-    figure.compare(&summary(figure, row, 0)?, &summary(figure, row, 1)?)
-}
-
-fn value(figure: &Figure, summary: &Option<FigureSummary>) -> String {
-    match summary {
+pub fn cell(figure: &Figure, turns: &Turns) -> String {
+    match summary(figure, turns) {
         Some(summary) => format!("{:.*}", figure.decimals, summary.value),
-        None => ABSENT.to_string(),
+        None => "-".to_string(),
     }
-}
-
-/// The spread as a percentage of the median.
-fn spread(figure: &Figure, summary: &Option<FigureSummary>) -> String {
-    match summary {
-        Some(summary) if figure.is_median() && summary.value > 0.0 && summary.turns.len() > 1 => {
-            format!("{:.0}%", summary.spread / summary.value * 100.0)
-        }
-        _ => String::new(),
-    }
-}
-
-fn row_json(table: &ResultTable, row: &ResultRow) -> Value {
-    let mut object = json!({
-        "kind": table.kind,
-        "bytes": row.load.bytes,
-        "in_flight": row.load.in_flight,
-        "mode": row.load.mode.to_string(),
-    });
-    for (build, turns) in row.builds.iter().enumerate() {
-        let mut figures = Map::new();
-        figures.insert("failure".to_string(), json!(turns.as_ref().err()));
-        for figure in table.figures {
-            let summary = summary(figure, row, build).map(|FigureSummary { value, spread, turns }| {
-                json!({ "value": value, "spread": spread, "turns": turns })
-            });
-            figures.insert(figure.key.to_string(), json!(summary));
-        }
-        object[BUILDS[build]] = figures.into();
-    }
-    if row.builds.len() > 1 {
-        for (name, wanted) in [("better", Trend::Better), ("worse", Trend::Worse)] {
-            let marked = table.figures.iter().filter(|figure| verdict(figure, row) == Some(wanted));
-            object[name] = marked.map(|figure| figure.key).collect();
-        }
-    }
-    object
 }

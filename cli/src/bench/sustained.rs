@@ -1,29 +1,24 @@
 //! The sustained rows: a fresh cluster writes more than its journal holds, and is measured from its
 //! first proposal on.
 //!
-//! Progress is read from the followers while the leader runs the load. That also works with builds
-//! whose leader reports only a steady window, so all builds are measured in the same way.
+//! Progress is read from the followers while the leader runs the load.
 
 use std::time::{Duration, Instant};
 
-use libraft_rig::TIMEOUT;
-use libraft_rig::bench::disk_mib_per_second;
-
-use super::cluster::{BenchTransport, Cluster, MEMBERS, Setup};
-use super::context::Bench;
+use super::cluster::{Cluster, MEMBERS};
 use super::driver::Load;
 use super::figures::{
     CPU, DEVICE, DISK, FIRST, OF_DISK, P50, P99, P999, PAYLOAD, REFUSED, RESTORES, TurnResult,
     WORST, WRITTEN,
 };
-use super::report::{Report, ResultTable};
-use super::turns;
+use super::member::TIMEOUT;
+use super::report::ResultTable;
 use crate::result::CliResult;
 
 const MIB: usize = 1 << 20;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 
-const SUSTAINED: ResultTable = ResultTable {
+pub const SUSTAINED: ResultTable = ResultTable {
     kind: "sustained",
     title: "sustained: a fresh cluster, from its first proposal on\n\
             MiB/s: the payload of the three members together, also in the first and the worst second",
@@ -33,22 +28,13 @@ const SUSTAINED: ResultTable = ResultTable {
     ],
 };
 
-pub fn run(bench: &Bench, loads: &[Load], report: &mut Report) -> CliResult<()> {
-    report.begin(&SUSTAINED)?;
-    let total_bytes = bench.options.sustained_mib as usize * MIB;
-    for loads in loads.chunks(1) {
-        let disk = || disk_mib_per_second(bench.directory, total_bytes);
-        let rows = turns::measure(bench, loads, disk, |build, load, &disk| {
-            let cluster = Cluster::start(bench, Setup::new(build, BenchTransport::Plain, load))?;
-            measure(cluster, load, total_bytes.div_ceil(load.bytes) as u64, disk)
-        })?;
-        report.add(&SUSTAINED, &rows)?;
-    }
-    Ok(())
-}
-
 /// Runs the load until all members have applied `entries`. `disk` is the disk's rate in MiB/s.
-fn measure(mut cluster: Cluster, load: &Load, entries: u64, disk: f64) -> CliResult<TurnResult> {
+pub fn measure(
+    mut cluster: Cluster,
+    load: &Load,
+    entries: u64,
+    disk: Option<f64>,
+) -> CliResult<TurnResult> {
     let leader = cluster.leader()?;
     let first_index = cluster.wait_for_all(leader)?;
     let usage_before = cluster.usage()?;
@@ -84,16 +70,16 @@ fn measure(mut cluster: Cluster, load: &Load, entries: u64, disk: f64) -> CliRes
         (PAYLOAD, Some(mib / seconds)),
         (FIRST, rates.first().copied()),
         (WORST, rates.into_iter().reduce(f64::min)),
-        (DISK, Some(disk)),
-        (OF_DISK, Some(mib / seconds / disk)),
-        (P50, answer.as_ref().map(|answer| answer.p50_us)),
-        (P99, answer.as_ref().map(|answer| answer.p99_us)),
-        (P999, answer.as_ref().and_then(|answer| answer.p999_us)),
+        (DISK, disk),
+        (OF_DISK, disk.map(|disk| mib / seconds / disk)),
+        (P50, Some(answer.p50_us)),
+        (P99, Some(answer.p99_us)),
+        (P999, Some(answer.p999_us)),
         (CPU, Some(usage.cpu_seconds / proposals * 1e6)),
         (WRITTEN, usage.written_bytes.map(|bytes| bytes / payload_bytes)),
         (DEVICE, usage.device_bytes.map(|bytes| bytes / payload_bytes)),
-        (REFUSED, answer.and_then(|answer| answer.refused)),
-        (RESTORES, cluster.restores()?),
+        (REFUSED, Some(answer.refused)),
+        (RESTORES, Some(cluster.sum("restores")?)),
     ])
 }
 

@@ -1,18 +1,29 @@
-//! The benchmarks of groups and snapshots: see docs/internals/benchmarks.md.
+//! The benchmarks that only the project needs: see docs/internals/benchmarks.md.
 
+mod checksum;
+mod compare;
 mod groups;
+mod memory;
 mod snapshots;
 
+use std::ffi::OsString;
 use std::path::PathBuf;
+use std::process::ExitCode;
 
 use clap::Parser;
 
+use compare::CompareOptions;
 use groups::GroupRows;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
 #[derive(Parser)]
 enum Command {
+    /// Measure the rows of `raftctl bench` with two builds, in alternating turns
+    ///
+    /// A difference is marked if it exceeds the spread of the turns of both builds, which needs at
+    /// least 3 rounds. Differences do not affect the exit code.
+    Compare(CompareOptions),
     /// Measure how quickly a state reaches a new member, and what a backup costs
     Snapshots {
         /// Where to put the data
@@ -41,14 +52,28 @@ enum Command {
     },
     #[command(hide = true)]
     GroupsNode { node_id: u64, listen_address: String, directory: PathBuf },
+    #[command(hide = true)]
+    ChecksumMember { arguments: Vec<String> },
+    /// Runs as raftctl, whose program the tests of this package cannot ask cargo for
+    #[command(hide = true)]
+    Raftctl {
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
 }
 
-fn main() -> Outcome<()> {
+fn main() -> Outcome<ExitCode> {
     match Command::parse() {
+        Command::Compare(options) => compare::run(&options),
         Command::Snapshots { directory, state_mib } => snapshots::run(&directory, state_mib),
         Command::Groups { directory, groups, rows } => groups::run(&directory, groups, &rows),
         Command::GroupsNode { node_id, listen_address, directory } => {
             groups::node::run_node(node_id, listen_address, &directory)
         }
-    }
+        Command::ChecksumMember { arguments } => checksum::run_member(&arguments),
+        Command::Raftctl { arguments } => {
+            return Ok(raftctl::main(["raftctl".into()].into_iter().chain(arguments)));
+        }
+    }?;
+    Ok(ExitCode::SUCCESS)
 }

@@ -21,11 +21,13 @@ use libraft::{
     Backup, Change, Completion, Group, GroupEvent, GroupOptions, InitialMember, Node, NodeOptions,
     Storage,
 };
-use libraft_rig::bench::{
-    Folder, Histogram, disk_mib_per_second, median, memory_bytes, refuse_memory,
-};
+use raftctl::bench::disk::disk_mib_per_second;
+use raftctl::bench::figures::median;
+use raftctl::bench::folder::Folder;
+use raftctl::bench::histogram::Histogram;
 
 use crate::Outcome;
+use crate::memory::memory_bytes;
 
 const MIB: usize = 1 << 20;
 const PAGE_BYTES: usize = 4096;
@@ -38,9 +40,7 @@ const TURN_TIME: Duration = Duration::from_secs(1);
 const QUIET_TIME: Duration = Duration::from_secs(5);
 
 pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
-    let folder = Folder::create(directory)
-        .map_err(|error| format!("no folder in {}: {error}", directory.display()))?;
-    refuse_memory(folder.path())?;
+    let folder = Folder::on_disk(directory)?;
     let state_bytes = state_mib as usize * MIB;
     let loopback = loopback_mib_s(state_bytes)?;
     let disk = disk_mib_per_second(folder.path(), state_bytes)?;

@@ -54,9 +54,8 @@ impl Bench {
     fn measure(&self, driver: &Driver) -> Outcome<Vec<(f64, String)>> {
         let folder = self.folder.join(&driver.name);
         let mut cluster = start(driver, &folder)?;
-        let mut measure = |mode: &str| {
-            cluster.measure(&format!("{BYTES} {IN_FLIGHT} {mode} {}", self.seconds), |_, _| Ok(()))
-        };
+        let mut measure =
+            |mode: &str| cluster.measure(&format!("{BYTES} {IN_FLIGHT} {mode} {}", self.seconds));
         // The first measurement is a warm-up: segments are still being prepared, and the JIT is
         // still compiling the state machines.
         measure(MODES[0].0)?;

@@ -7,10 +7,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use libraft_rig::bench::{Folder, Usage, memory_bytes, refuse_memory};
 use libraft_rig::{Process, poll};
+use raftctl::bench::folder::Folder;
+use raftctl::bench::usage::Usage;
 
 use crate::Outcome;
+use crate::memory::memory_bytes;
 
 const MEMBERS: usize = 3;
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -49,7 +51,7 @@ fn row(what: &str, figure: String) {
 fn busy(directory: &Path) -> Outcome<()> {
     let mut rates = Vec::new();
     for (groups, in_flight) in [(1, BUSY_GROUPS * BUSY_IN_FLIGHT), (BUSY_GROUPS, BUSY_IN_FLIGHT)] {
-        let folder = Folder::create(directory)?;
+        let folder = Folder::on_disk(directory)?;
         let mut nodes = Nodes::create(&folder)?;
         nodes.start(groups)?;
         let rate = nodes.ask_all(&format!("load {in_flight}"))?.iter().sum::<u64>() as f64;
@@ -62,7 +64,7 @@ fn busy(directory: &Path) -> Outcome<()> {
 }
 
 fn deleted(directory: &Path, groups: u64) -> Outcome<()> {
-    let folder = Folder::create(directory)?;
+    let folder = Folder::on_disk(directory)?;
     let mut nodes = Nodes::create(&folder)?;
     nodes.ask_all(&format!("catalog{}", nodes.members()))?;
     let mut before = (nodes.memory_bytes("VmRSS:")?, nodes.disk_bytes()?);
@@ -87,7 +89,7 @@ fn deleted(directory: &Path, groups: u64) -> Outcome<()> {
 }
 
 fn idle(directory: &Path, groups: u64) -> Outcome<()> {
-    let folder = Folder::create(directory)?;
+    let folder = Folder::on_disk(directory)?;
     let mut nodes = Nodes::create(&folder)?;
     let empty_bytes = nodes.memory_bytes("VmRSS:")?;
     row(&format!("{groups} groups form"), seconds(nodes.start(groups)?));
@@ -147,7 +149,6 @@ struct Nodes<'a> {
 
 impl<'a> Nodes<'a> {
     fn create(folder: &'a Folder) -> Outcome<Nodes<'a>> {
-        refuse_memory(folder.path())?;
         Nodes::open(folder.path(), &["127.0.0.1:0"; MEMBERS].map(String::from))
     }
 

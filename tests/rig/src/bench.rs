@@ -1,22 +1,10 @@
-//! What the benchmarks share: their instruments, and a cluster whose members speak the benchmark's
-//! protocol (tests/conformance/PROTOCOL.md).
-
-mod disk;
-mod folder;
-mod histogram;
-mod usage;
+//! A cluster whose members speak the benchmark's protocol (tests/conformance/PROTOCOL.md).
 
 use std::error::Error;
-use std::fmt;
 use std::process::Command;
-use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use crate::{Process, TIMEOUT, poll};
-pub use disk::{disk_mib_per_second, refuse_memory};
-pub use folder::Folder;
-pub use histogram::Histogram;
-pub use usage::{Usage, memory_bytes};
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
@@ -29,25 +17,11 @@ pub struct Members {
     pub version: u32,
 }
 
-/// What the leader reports about a load.
-pub struct Answer {
-    pub proposals: f64,
-    pub seconds: f64,
-    pub p50_us: f64,
-    pub p99_us: f64,
-    /// `None` in version 1 of the protocol.
-    pub p999_us: Option<f64>,
-    /// How many proposals were refused with `Busy`. `None` in version 1 of the protocol.
-    pub refused: Option<f64>,
-}
-
 /// The result of one measurement.
 pub struct Row {
     pub per_second: f64,
     pub p50_us: f64,
     pub p99_us: f64,
-    pub p999_us: Option<f64>,
-    pub refused: Option<f64>,
     /// User and system time of all members, in seconds per million proposals.
     pub cpu_seconds_per_million: f64,
 }
@@ -74,24 +48,21 @@ impl Members {
         Ok(Members { processes, version })
     }
 
-    /// Sends `run` with the arguments `load` to the leader. Then calls `after_load` with all
-    /// processes and the leader's position; the CPU time until it returns is included.
-    pub fn measure(
-        &mut self,
-        load: &str,
-        after_load: impl FnOnce(&mut [Process], usize) -> Outcome<()>,
-    ) -> Outcome<Row> {
+    /// Sends `run` with the arguments `load` to the leader.
+    pub fn measure(&mut self, load: &str) -> Outcome<Row> {
         let leader = self.leader()?;
         let cpu_before = self.sum("cpu")?;
         let begun = Instant::now();
         let answer = self.processes[leader].ask(&format!("run {load}"))?;
         let wall = begun.elapsed().as_secs_f64();
-        after_load(&mut self.processes, leader)?;
         let cpu = self.sum("cpu")? - cpu_before;
-        let Answer { proposals, seconds, p50_us, p99_us, p999_us, refused } = answer.parse()?;
+        let numbers: Result<Vec<f64>, _> = answer.split(' ').map(str::parse).collect();
+        let Ok(&[proposals, seconds, p50_us, p99_us, ..]) = numbers.as_deref() else {
+            return Err(format!("the leader answered '{answer}'").into());
+        };
         let per_second = proposals / seconds;
         let cpu_seconds_per_million = cpu / (per_second * wall) * 1e6;
-        Ok(Row { per_second, p50_us, p99_us, p999_us, refused, cpu_seconds_per_million })
+        Ok(Row { per_second, p50_us, p99_us, cpu_seconds_per_million })
     }
 
     /// Sends a line to each member, and returns the answers.
@@ -105,7 +76,7 @@ impl Members {
     }
 
     /// Waits until a member leads, and returns its position.
-    pub fn leader(&mut self) -> Outcome<usize> {
+    fn leader(&mut self) -> Outcome<usize> {
         let found = poll(TIMEOUT, POLL_INTERVAL, || {
             let roles = self.ask_all("role");
             let leader = roles.map(|roles| roles.iter().position(|role| role == "Leader"));
@@ -115,39 +86,8 @@ impl Members {
     }
 
     /// Sends a line to each member, and adds up the numbers that they answer.
-    pub fn sum(&mut self, line: &str) -> Outcome<f64> {
+    fn sum(&mut self, line: &str) -> Outcome<f64> {
         let answers = self.ask_all(line)?;
         Ok(answers.iter().map(|answer| answer.parse::<f64>()).sum::<Result<f64, _>>()?)
     }
-}
-
-impl FromStr for Answer {
-    type Err = String;
-
-    /// Ignores further numbers, which a later version may add.
-    fn from_str(line: &str) -> Result<Answer, String> {
-        let numbers: Result<Vec<f64>, _> = line.split(' ').map(str::parse).collect();
-        let Ok(&[proposals, seconds, p50_us, p99_us, ref more @ ..]) = numbers.as_deref() else {
-            return Err(format!("the leader answered '{line}'"));
-        };
-        let p999_us = more.first().copied();
-        let refused = more.get(1).copied();
-        Ok(Answer { proposals, seconds, p50_us, p99_us, p999_us, refused })
-    }
-}
-
-impl fmt::Display for Answer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} {} {}", self.proposals, self.seconds, self.p50_us, self.p99_us)?;
-        match self.p999_us.zip(self.refused) {
-            Some((p999_us, refused)) => write!(f, " {p999_us} {refused}"),
-            None => Ok(()),
-        }
-    }
-}
-
-/// The median of at least one value.
-pub fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    (values[(values.len() - 1) / 2] + values[values.len() / 2]) / 2.0
 }

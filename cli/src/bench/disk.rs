@@ -5,14 +5,14 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Instant;
 
-use super::Outcome;
+use crate::result::CliResult;
 
 const MIB: usize = 1 << 20;
 /// How much is written between two syncs when the disk is measured.
 const DISK_STEP_BYTES: usize = 16 * MIB;
 
 /// The disk's sequential rate: writes about `bytes` to a new file, and syncs after each step.
-pub fn disk_mib_per_second(directory: &Path, bytes: usize) -> Outcome<f64> {
+pub fn disk_mib_per_second(directory: &Path, bytes: usize) -> CliResult<f64> {
     let path = directory.join("sequential");
     let buffer = vec![0x5a; DISK_STEP_BYTES];
     let steps = bytes.div_ceil(DISK_STEP_BYTES);
@@ -27,17 +27,4 @@ pub fn disk_mib_per_second(directory: &Path, bytes: usize) -> Outcome<f64> {
     let seconds = begun.elapsed().as_secs_f64();
     fs::remove_file(path)?;
     Ok((steps * DISK_STEP_BYTES / MIB) as f64 / seconds)
-}
-
-/// Refuses an in-memory file system (tmpfs), where a sync costs nothing and the results
-/// would be meaningless.
-pub fn refuse_memory(directory: &Path) -> Outcome<()> {
-    if rustix::fs::statfs(directory)?.f_type == libc::TMPFS_MAGIC as rustix::fs::FsWord {
-        return Err(format!(
-            "{} lies in memory (tmpfs): name a folder on a disk with --directory",
-            directory.display()
-        )
-        .into());
-    }
-    Ok(())
 }

@@ -1,5 +1,5 @@
-//! The state machine of the benchmark that compares languages. It reads every byte
-//! of every payload.
+//! The Rust member of the benchmark that compares languages: see tests/conformance/PROTOCOL.md. Its
+//! state machine reads every byte of every payload.
 
 use bytes::Bytes;
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
@@ -7,24 +7,28 @@ use std::io::Read as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
+use crate::Outcome;
+
+pub fn run_member(arguments: &[String]) -> Outcome<()> {
+    let totals = Arc::<Totals>::default();
+    let machine = Checksum { totals: totals.clone() };
+    raftctl::bench::member::serve(arguments, machine.into(), |command| {
+        let crc = totals.crc.load(Ordering::Relaxed);
+        (command == "state").then(|| format!("{} {crc}", totals.count.load(Ordering::Relaxed)))
+    })
+}
+
 /// Counts the entries and computes a checksum over their bytes. The result of an entry is both.
-#[derive(Default)]
-pub struct Checksum {
+struct Checksum {
     totals: Arc<Totals>,
 }
 
 /// What the state machine has applied so far. Other threads may read it.
 #[derive(Default)]
-pub struct Totals {
-    pub count: AtomicU64,
+struct Totals {
+    count: AtomicU64,
     /// The CRC-32 of all payloads, one after the other.
-    pub crc: AtomicU32,
-}
-
-impl Checksum {
-    pub fn totals(&self) -> Arc<Totals> {
-        self.totals.clone()
-    }
+    crc: AtomicU32,
 }
 
 impl StateMachine for Checksum {

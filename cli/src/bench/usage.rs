@@ -1,11 +1,10 @@
-//! What the members have used, according to the kernel. It is read from outside, so that it is
-//! available for every build.
+//! What the members have used, according to the kernel.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use super::Outcome;
+use crate::result::CliResult;
 
 /// The unit of the counters in `/sys/dev/block`, whatever the device.
 const SECTOR_BYTES: f64 = 512.0;
@@ -21,7 +20,7 @@ pub struct Usage {
 
 impl Usage {
     /// The totals of these processes so far, and of the device that holds `directory`.
-    pub fn of(process_ids: &[u32], directory: &Path) -> Outcome<Usage> {
+    pub fn of(process_ids: &[u32], directory: &Path) -> CliResult<Usage> {
         let cpu_seconds: Option<f64> = process_ids.iter().copied().map(cpu_seconds).sum();
         Ok(Usage {
             cpu_seconds: cpu_seconds.ok_or("cannot read the CPU time of a member in /proc")?,
@@ -38,13 +37,6 @@ impl Usage {
             device_bytes: growth(self.device_bytes, before.device_bytes),
         }
     }
-}
-
-/// A figure of a process's memory, such as `VmRSS:`.
-pub fn memory_bytes(process_id: u32, name: &str) -> Outcome<f64> {
-    let status = fs::read_to_string(format!("/proc/{process_id}/status"))?;
-    let kib = status.lines().find_map(|line| line.strip_prefix(name)?.strip_suffix("kB"));
-    Ok(kib.ok_or(format!("/proc has no {name}"))?.trim().parse::<f64>()? * 1024.0)
 }
 
 fn cpu_seconds(process_id: u32) -> Option<f64> {

@@ -1,10 +1,12 @@
 //! The folder of one run, which holds gigabytes. It is deleted when the run ends, or by the next
 //! run if this one was killed.
 
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
+
+use crate::os::file_system;
+use crate::result::CliResult;
 
 const PREFIX: &str = "run-";
 
@@ -16,18 +18,30 @@ pub struct Folder {
 }
 
 impl Folder {
+    /// Like [`Folder::create`], but refuses an in-memory file system, where a sync costs nothing
+    /// and the results would be meaningless.
+    pub fn on_disk(parent: &Path) -> CliResult<Folder> {
+        let folder = Folder::create(parent)
+            .map_err(|error| format!("no folder in {}: {error}", parent.display()))?;
+        if file_system(&folder.path)? == "tmpfs" {
+            let what = format!("{} lies in memory (tmpfs)", folder.path.display());
+            return Err(format!("{what}: name a folder on a disk with --directory").into());
+        }
+        Ok(folder)
+    }
+
     /// Creates the folder, and deletes the folders of runs that were killed.
     pub fn create(parent: &Path) -> io::Result<Folder> {
         fs::create_dir_all(parent)?;
         // Lock the parent meanwhile. Otherwise another run could delete this folder after it is
         // created and before it is locked.
         let turn = File::open(parent)?;
-        lock(&turn, libc::LOCK_EX)?;
+        turn.lock()?;
         remove_abandoned(parent)?;
         let path = parent.join(format!("{PREFIX}{}", std::process::id()));
         fs::create_dir(&path)?;
         let own = File::open(&path)?;
-        lock(&own, libc::LOCK_EX)?;
+        own.lock()?;
         Ok(Folder { path, _lock: own })
     }
 
@@ -52,21 +66,13 @@ fn remove_abandoned(parent: &Path) -> io::Result<()> {
         }
         // A run that ends may delete its folder at any time, so it may be gone already.
         let Ok(folder) = File::open(entry.path()) else { continue };
-        match lock(&folder, libc::LOCK_EX | libc::LOCK_NB) {
+        match folder.try_lock() {
             Ok(()) => fs::remove_dir_all(entry.path())?,
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
+            Err(TryLockError::WouldBlock) => {}
+            Err(TryLockError::Error(error)) => return Err(error),
         }
     }
     Ok(())
-}
-
-fn lock(file: &File, operation: libc::c_int) -> io::Result<()> {
-    // SAFETY: the descriptor stays open during the call.
-    match unsafe { libc::flock(file.as_raw_fd(), operation) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
 }
 
 #[cfg(test)]
@@ -83,7 +89,7 @@ mod tests {
         }
         fs::create_dir_all(parent.join("something else")).unwrap();
         let held = File::open(&living).unwrap();
-        lock(&held, libc::LOCK_EX).unwrap();
+        held.lock().unwrap();
 
         let folder = Folder::create(&parent).unwrap();
         assert!(!abandoned.exists());
