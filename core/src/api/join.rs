@@ -247,7 +247,14 @@ impl Group {
             let was_joining = self.is_joining();
             match self.catch_up().timeout(left()).await {
                 Err(error) if error.code == Code::Removed && was_joining && !left().is_zero() => {}
-                Ok(()) if self.is_joining() && self.is_learner() && !left().is_zero() => {}
+                Ok(()) if self.is_joining() && self.is_learner() => {
+                    if left().is_zero() {
+                        return Err(Error::of_problem(
+                            Code::Timeout,
+                            ProblemKind::Joining.with(""),
+                        ));
+                    }
+                }
                 result => return result,
             }
             scheduler.sleep(Duration::from_millis(self.node.options().tick_ms)).await?;

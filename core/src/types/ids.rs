@@ -38,7 +38,7 @@ pub const FEATURE_LEVEL: u32 = 3;
 pub const FEATURE_LEVEL_EFFECTS: u32 = 3;
 /// The level from which an idempotency key has the digest of its call, and a snapshot its result.
 pub const FEATURE_LEVEL_DIGESTS: u32 = 3;
-/// The feature level from which a membership marks its standbys.
+/// The level from which a membership marks standbys, and learners that are being promoted.
 pub const FEATURE_LEVEL_STANDBYS: u32 = 3;
 /// The feature level from which a log may have idempotency keys.
 pub const FEATURE_LEVEL_KEYS: u32 = 2;

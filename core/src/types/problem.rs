@@ -294,8 +294,9 @@ table! {
         #[runbook = "nodes-do-not-connect"]
         #[severity(Warning)] JoinFails = 317,
         /// This node has joined, but the group cannot lose a voter to it yet.
-        #[advice = "It is catching up, or a voter is missing, whose vote a node with `join` is \
-            about to take. This ends by itself."]
+        #[advice = "It is catching up, or a voter is missing. A node with `join` takes that \
+            vote within seconds. In a catalog, or while a member has an older libraft, start the \
+            voter, or run `raftctl replace`."]
         #[severity(Unready)] Joining = 318,
 
         // 4xx: the other members.

@@ -87,6 +87,17 @@ fn servers_that_are_replaced_one_by_one_keep_their_majority_and_an_old_one_joins
 }
 
 #[test]
+fn a_joiner_that_waits_for_a_missing_voter_is_not_reported_as_ready() {
+    let folder = Folder::new();
+    let members = founders(&folder, 3);
+    members[2].node.close().wait().unwrap();
+    let fourth = start(open(&folder, 4), joining(&folder), Behaviour::default());
+    eventually("its readiness", || fourth.group.wait_ready(TIMEOUT / 1_000).wait().ok());
+    let is_voter = roles(&fourth.group).contains(&(4, Voter));
+    assert!(is_voter, "{:?}", fourth.node.health());
+}
+
+#[test]
 fn a_removed_node_stays_out_until_it_starts_again_with_or_without_its_data() {
     let folder = Folder::with_key();
     let members = founders(&folder, 2);

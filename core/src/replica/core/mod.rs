@@ -654,7 +654,11 @@ impl<C> Replica<C> {
 
     fn on_removed(&mut self, removal: Removal) {
         if removal::remove(&mut self.cx, &mut self.phase, &self.members, removal) {
-            self.health.was_removed_unheard = !self.changes.is_paused();
+            // A replica that has yet to get a membership drops the request to pause.
+            let membership = self.members.membership();
+            let own = self.cx.raft_id();
+            let was_listed = membership.get(own).is_some() || membership.is_dead(own);
+            self.health.was_removed_unheard = was_listed && !self.changes.is_paused();
             let error = Removal::error(&self.cx);
             if self.cx.options.charter.is_some() || self.health.hands_over_vote {
                 tracing::info!(group = self.cx.group_id(), "{error}");

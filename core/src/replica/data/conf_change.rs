@@ -119,11 +119,12 @@ impl ConfChange {
         })
     }
 
-    /// The entry which records whether a learner is a standby.
-    pub fn mark_standby(current: &Membership, raft_id: RaftId, is_standby: bool) -> ConfChange {
+    /// The entry which gives the learners the marks that they have in `members`.
+    pub fn mark(current: &Membership, members: &[MemberRecord]) -> ConfChange {
         ConfChange::with_same_members(current, |next| {
-            for member in next.members.iter_mut().filter(|it| it.raft_id() == raft_id) {
-                member.is_standby = is_standby;
+            for (member, marked) in next.members.iter_mut().zip(members) {
+                member.is_standby = marked.is_standby;
+                member.is_promoting = marked.is_promoting;
             }
         })
     }
@@ -365,6 +366,7 @@ fn promote(next: &mut Membership, step: &Change) -> Result<()> {
     member.set_role(ConfiguredRole::Voter);
     member.awaits_vote = false;
     member.is_standby = false;
+    member.is_promoting = false;
     Ok(())
 }
 

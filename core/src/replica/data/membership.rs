@@ -112,9 +112,12 @@ pub struct MemberRecord {
     /// It has no state machine: see `members/witness.rs`.
     #[prost(bool, tag = "10")]
     pub is_witness: bool,
-    /// A learner that may get a vote soon: see `members/standby.rs`.
+    /// A learner that takes the vote of a voter that goes: see `members/standby.rs`.
     #[prost(bool, tag = "11")]
     pub is_standby: bool,
+    /// A learner whose promotion has begun, and for which a witness therefore keeps its log.
+    #[prost(bool, tag = "12")]
+    pub is_promoting: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]

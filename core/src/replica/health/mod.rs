@@ -46,6 +46,8 @@ pub struct HealthTracker<C> {
     pauses: SnapshotPauses,
     conflicts: FormationConflicts,
     sleep_tracker: SleepTracker,
+    /// It has once been without the problem `Joining`, as a member.
+    has_joined: bool,
     /// The replica stops, and a standby was there to take its vote.
     pub hands_over_vote: bool,
     /// The last removal came without a request to pause, which a member gets if it answers.
@@ -94,6 +96,7 @@ impl<C> HealthTracker<C> {
             sample: HealthSample::default(),
             announced: ReportedHealth::default(),
             leader_transfer: LeaderTransfer::new(),
+            has_joined: false,
             hands_over_vote: false,
             was_removed_unheard: false,
             failover: None,
@@ -154,6 +157,8 @@ impl<C> HealthHandler<'_, C> {
         if self.hears_leader() || self.phase.consensus().is_none() {
             self.health.sample.led_at = self.cx.now();
         }
+        let diagnosis = self.diagnosis();
+        self.health.has_joined |= diagnosis.roster().is_some_and(|it| !diagnosis.is_joining(&it));
         self.check_commits();
         self.check_reads();
         self.log_leadership();

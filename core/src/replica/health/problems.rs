@@ -321,8 +321,8 @@ impl<C> Diagnosis<'_, C> {
                     && !self.has(ProblemKind::Stalled)
             }
             ProblemKind::Joining => {
-                standby::wants_vote(self.cx, roster.membership())
-                    && roster.own_member().is_some_and(|own| !own.is_standby)
+                self.cx.options.is_joiner
+                    && self.is_joining(roster)
                     && !self.has(ProblemKind::Returning)
             }
             ProblemKind::Returning => {
@@ -331,6 +331,21 @@ impl<C> Diagnosis<'_, C> {
             }
             _ => false,
         }
+    }
+
+    /// Whether the stop of an old server could now cost the majority. Where no vote moves by itself,
+    /// a new node waits until it has once seen the group with all of its voters.
+    pub(super) fn is_joining(&self, roster: &Roster<'_>) -> bool {
+        let membership = roster.membership();
+        let Some(own) = roster.own_member() else { return true };
+        if standby::wants_vote(self.cx, membership) {
+            return !own.is_standby;
+        }
+        let tolerable = (membership.voters().count() as u64).saturating_sub(1) / 2;
+        !own.is_or_becomes_voter()
+            && roster.leader_report().is_none_or(|report| report.failures_tolerated < tolerable)
+            && self.cx.options.boot_counter == 1
+            && !self.health.has_joined
     }
 
     /// Whether the snapshot from which it would start again is lost or unavailable.

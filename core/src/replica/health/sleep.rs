@@ -149,7 +149,9 @@ impl<C> Diagnosis<'_, C> {
             }
             match nodes(member.node_id).state {
                 // Its mark is yet to be cleared.
-                _ if member.is_standby && !is_joiner(&reports, id) => return None,
+                _ if member.is_promoting || member.is_standby && !is_joiner(&reports, id) => {
+                    return None;
+                }
                 // This node's earlier incarnation is yet to be removed.
                 _ if member.node_id == self.cx.node_id() => return None,
                 NodeState::Live(incarnation) if incarnation == member.incarnation() => {

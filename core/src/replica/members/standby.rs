@@ -4,8 +4,8 @@
 //! stops or stays silent, and that voter is removed. Any other learner takes a vote only after
 //! `standby_after_ms`, and the voter becomes a learner.
 //!
-//! The membership marks a learner as a *standby* while it keeps up, and is a joiner or about to be
-//! promoted. So a voter knows when to wait before it stops, and a witness for whom to keep its log.
+//! The membership marks a joiner as a *standby* while it keeps up. So a voter knows when to wait
+//! before it stops. A catalog has no standbys, since its groups would not follow its votes.
 
 use super::changes::ChangeHandler;
 use super::roster::Reports;
@@ -25,6 +25,7 @@ const SILENT_ELECTIONS: u64 = 5;
 /// Whether this replica is a joiner.
 pub fn wants_vote<C>(cx: &Context<C>, membership: &Membership) -> bool {
     cx.options.is_joiner
+        && !cx.options.is_catalog
         && membership.feature_level >= FEATURE_LEVEL_STANDBYS
         && membership.get(cx.raft_id()).is_some_and(|own| !own.is_or_becomes_voter())
 }
@@ -33,10 +34,11 @@ pub fn is_joiner(reports: &Reports<'_>, member: RaftId) -> bool {
     reports.report_of(member).is_some_and(|report| report.wants_vote)
 }
 
+/// A mild impairment leaves a joiner ready, so it must not keep that from its vote.
 fn can_take_vote(reports: &Reports<'_>, member: &MemberRecord) -> bool {
     let id = member.raft_id();
     !member.is_or_becomes_voter()
-        && reports.report_of(id).is_some_and(|report| report.impairment.is_none())
+        && reports.report_of(id).is_some_and(|it| it.impairment != Some(Impairment::StateDiffers))
         && reports.can_take_over(id)
         && reports.membership().of_node(member.node_id).count() == 1
 }
@@ -56,8 +58,31 @@ fn has_gone(reports: &Reports<'_>, voter: RaftId, leads_since: Tick) -> bool {
         || silent_ticks(reports, voter, leads_since) >= reports.clock.elections(elections)
 }
 
+fn is_present(reports: &Reports<'_>, member: RaftId) -> bool {
+    member == reports.own_id || reports.answers(member) && reports.peers().is_connected(member)
+}
+
+fn keeps_up(reports: &Reports<'_>, member: RaftId) -> bool {
+    is_present(reports, member)
+        && reports.consensus.matched(member) >= Some(reports.peers().sampled_commit_index())
+}
+
+/// A joiner is ready once it is a standby. That waits while a voter is missing, or whoever replaces
+/// the servers would stop a second one.
+fn is_standby(reports: &Reports<'_>, member: &MemberRecord, leads_since: Tick) -> bool {
+    let id = member.raft_id();
+    if member.is_standby {
+        return !reports.clock.has_lasted(leads_since)
+            || is_joiner(reports, id) && keeps_up(reports, id);
+    }
+    let mut alike = reports.membership().voters().filter(|it| it.is_witness == member.is_witness);
+    is_joiner(reports, id)
+        && can_take_vote(reports, member)
+        && alike.all(|voter| is_present(reports, voter.raft_id()))
+}
+
 impl<C> ChangeHandler<'_, C> {
-    /// Lets joiners take votes, and keeps the marks of the standbys true. Called at every tick of a
+    /// Lets joiners take votes, and keeps the marks of the learners true. Called at every tick of a
     /// leader.
     pub fn serve_joiners(&mut self) {
         let membership = self.members.membership();
@@ -69,11 +94,17 @@ impl<C> ChangeHandler<'_, C> {
         if !steps.is_empty() && !self.cx.is_witness() {
             self.decide(steps);
         }
-        if let Some(member) = membership.members.iter().find(|it| self.is_mismarked(it, since))
-            && self.check_idle().is_ok()
-        {
-            let entry = ConfChange::mark_standby(membership, member.raft_id(), !member.is_standby);
-            self.consensus.propose_configuration(&entry);
+        let reports = self.reports();
+        let mut members = membership.members.clone();
+        for member in &mut members {
+            member.is_standby = is_standby(&reports, member, since);
+            // Automatic changes are decided anew at each election tick.
+            member.is_promoting &= !reports.clock.has_lasted(since)
+                || keeps_up(&reports, member.raft_id())
+                    && !(reports.clock.is_election_tick() && self.changes.is_empty());
+        }
+        if members != membership.members && self.check_idle().is_ok() {
+            self.consensus.propose_configuration(&ConfChange::mark(membership, &members));
         }
     }
 
@@ -84,8 +115,6 @@ impl<C> ChangeHandler<'_, C> {
         let is_ready =
             |it: &&MemberRecord| is_joiner(&reports, it.raft_id()) && can_take_vote(&reports, it);
         let mut joiners = Vec::from_iter(membership.members.iter().filter(is_ready));
-        // The members of a catalog are the nodes of the cluster, which only an operator retires.
-        let leave = if self.cx.options.is_catalog { Change::demote } else { Change::remove };
         let mut steps = Vec::new();
         for gone in membership.voters().filter(|it| has_gone(&reports, it.raft_id(), leads_since)) {
             let is_alike =
@@ -93,32 +122,10 @@ impl<C> ChangeHandler<'_, C> {
             if let Some(position) = joiners.iter().position(is_alike) {
                 let joiner = joiners.remove(position);
                 steps.push(Change::promote(joiner.node_id).of(joiner.incarnation()));
-                steps.push(leave(gone.node_id).of(gone.incarnation()));
+                steps.push(Change::remove(gone.node_id).of(gone.incarnation()));
             }
         }
         steps
-    }
-
-    /// A joiner is ready once it is marked. That waits while a voter is missing, or whoever
-    /// replaces the servers would stop a second one.
-    fn is_mismarked(&self, member: &MemberRecord, leads_since: Tick) -> bool {
-        let reports = self.reports();
-        let id = member.raft_id();
-        let peers = reports.peers();
-        let is_there = |id| id == reports.own_id || reports.answers(id) && peers.is_connected(id);
-        if !member.is_standby {
-            let mut alike =
-                reports.membership().voters().filter(|it| it.is_witness == member.is_witness);
-            return is_joiner(&reports, id)
-                && can_take_vote(&reports, member)
-                && alike.all(|voter| is_there(voter.raft_id()));
-        }
-        let keeps_up =
-            is_there(id) && reports.consensus.matched(id) >= Some(peers.sampled_commit_index());
-        // Automatic changes are decided anew at each election tick.
-        let is_promoted = !reports.clock.is_election_tick() || !self.changes.is_empty();
-        reports.clock.has_lasted(leads_since)
-            && !(keeps_up && (is_joiner(&reports, id) || is_promoted))
     }
 
     /// The change with which a learner takes the vote of a member that has been away for
@@ -133,6 +140,7 @@ impl<C> ChangeHandler<'_, C> {
             .find(|voter| silent_ticks(&reports, voter.raft_id(), leads_since) >= grace_ticks)?;
         let next = membership.members.iter().find(|member| {
             can_take_vote(&reports, member)
+                && reports.impairment_of(member.raft_id()).is_none()
                 && !is_joiner(&reports, member.raft_id())
                 && (away.is_witness || !witness::is_witness(&reports, member.raft_id()))
         })?;

@@ -2,7 +2,7 @@
 //!
 //! Its log reaches back to what every full voter has, so that it can bring them up to date if it
 //! must lead. The leader lets it drop or skip only such entries, and gives no vote otherwise. So a
-//! learner is first marked as a standby, from which entry on the witness keeps its log for it too.
+//! promotion first marks its learner, from which entry on the witness keeps its log for that too.
 //!
 //! A node is a witness because it runs the group as one. It says so in its reports, and the leader
 //! records that in the membership before the witness gets a log or a vote.
@@ -25,7 +25,7 @@ pub fn served_members(membership: &Membership) -> impl Iterator<Item = &MemberRe
 fn is_served(membership: &Membership, member: &MemberRecord) -> bool {
     has_vote(member)
         || member.awaits_vote
-        || member.is_standby
+        || member.is_promoting
         || membership.feature_level < FEATURE_LEVEL_STANDBYS
 }
 
@@ -167,7 +167,7 @@ pub fn check_full_voters(reports: &Reports<'_>, next: &Membership) -> Result<()>
 }
 
 impl<C> ChangeHandler<'_, C> {
-    /// Marks the learners that get a vote beside a witness in `next` as standbys.
+    /// Marks the learners that get a vote beside a witness in `next`.
     ///
     /// **Errors**: `Busy` until all are.
     pub(super) fn serve_new_voters(&mut self, next: &Membership) -> Result<()> {
@@ -178,8 +178,11 @@ impl<C> ChangeHandler<'_, C> {
         if !has_witness || is_on(Bug::PromoteWhomNoWitnessServes) {
             return Ok(());
         }
-        let entry = ConfChange::mark_standby(membership, learner.raft_id(), true);
-        self.consensus.propose_configuration(&entry);
+        let mut members = membership.members.clone();
+        for member in &mut members {
+            member.is_promoting |= !member.is_witness && is_due(&&*member);
+        }
+        self.consensus.propose_configuration(&ConfChange::mark(membership, &members));
         let message = format!("the witness does not keep its log for node {} yet", learner.node_id);
         Err(Error::rejected(Code::Busy, message))
     }

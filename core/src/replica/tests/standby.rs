@@ -120,16 +120,58 @@ fn without_a_joiner_that_runs_a_stop_neither_waits_nor_changes_a_member() {
 }
 
 #[test]
-fn no_joiner_takes_a_vote_while_a_member_has_an_older_libraft() {
-    let mut world = World::default();
-    for node_id in [1, 2, 3] {
-        world.add(ReplicaOptions { feature_level: 2, ..options(node_id, &[1, 2, 3]) }).unwrap();
+fn where_no_vote_moves_a_new_joiner_is_not_ready_while_a_voter_is_missing() {
+    for (feature_level, is_catalog) in [(2, false), (3, true)] {
+        let mut world = World::default();
+        for node_id in 1..=5 {
+            let initial: &[NodeId] = if node_id <= 3 { &[1, 2, 3] } else { &[] };
+            let options =
+                ReplicaOptions { is_catalog, is_joiner: true, ..options(node_id, initial) };
+            world.add(ReplicaOptions { feature_level, ..options }).unwrap();
+        }
+        world.settle();
+        world.elect(1);
+        world.change(1, vec![learner(4)]);
+        world.run(&[&[1, 2, 3, 4]], 20);
+        world.run(&[&[1, 3, 4]], 20);
+        world.change(1, vec![learner(5)]);
+        world.run(&[&[1, 3, 4, 5]], 100);
+        assert_eq!(members(&world, 1), [vec![1, 2, 3], vec![4, 5]]);
+        assert_eq!(
+            (problems(&world, 4), problems(&world, 5)),
+            (vec![], vec![ProblemKind::Joining])
+        );
+        world.run(&[&[1, 2, 3, 4, 5]], 20);
+        assert_eq!(problems(&world, 5), []);
     }
-    world.settle();
-    world.elect(1);
-    add(&mut world, &[1, 2, 3, 4], true);
-    world.run(&[&[1, 3, 4]], 100);
-    assert_eq!((members(&world, 1), problems(&world, 4)), ([vec![1, 2, 3], vec![4]], vec![]));
+}
+
+#[test]
+fn a_joiner_with_a_warning_is_ready_and_so_takes_the_vote() {
+    let mut world = with_joiners(1);
+    world.step(4, ReplicaEvent::AuditFails { does_fail: true });
+    world.run(&[&[1, 2, 3, 4]], 20);
+    stop(&mut world, &[2], &[1, 2, 3, 4]);
+    assert_eq!(members(&world, 1), [vec![1, 3, 4], vec![]]);
+}
+
+#[test]
+fn a_joiner_that_is_removed_before_it_has_a_snapshot_was_not_unheard() {
+    let mut world = with_joiners(0);
+    world.add(ReplicaOptions { is_joiner: true, ..options(4, &[]) }).unwrap();
+    for step in [learner(4), Change::remove(4)] {
+        let call = world.change(1, vec![step]);
+        for _ in 0..100 {
+            for node_id in 1..=4 {
+                world.tick(node_id);
+            }
+            // It sends no snapshots.
+            world.settle_without(0);
+        }
+        assert!(world.has_succeeded(call));
+    }
+    let condition = replica(&world, 4).condition();
+    assert!(condition.was_removed && !condition.was_removed_unheard);
 }
 
 #[test]

@@ -158,6 +158,19 @@ fn a_learner_that_is_down_keeps_a_witness_neither_from_compacting_nor_from_servi
 }
 
 #[test]
+fn a_joiner_that_is_lost_with_a_server_does_not_hold_a_witness_back() {
+    let mut world = formed();
+    world.add(ReplicaOptions { is_joiner: true, ..server(4, &[]) }).unwrap();
+    change(&mut world, &[1, 2, 3, 4], vec![learner(4)]).unwrap();
+    world.crash(3);
+    write(&mut world, &[1, 2, 4], 50);
+    world.crash(1);
+    world.crash(4);
+    world.restart(3).unwrap();
+    assert!(world.serves(&[3, 2]));
+}
+
+#[test]
 fn a_witness_drops_nothing_that_a_learner_lacks_whose_promotion_may_be_committed() {
     for ticks in 0..4 {
         let mut world = with_learner();
