@@ -23,6 +23,7 @@ macro_rules! imported {
     }};
 }
 
+mod attempts;
 mod call;
 mod callback;
 mod connector;
@@ -91,6 +92,7 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("OBJECT_SNAPSHOT_MAGIC", libraft_shared::objects::SNAPSHOT_MAGIC)?;
     module.add_class::<objects::NativeObject>()?;
     module.add_class::<objects::NativeObjectSnapshot>()?;
+    module.add_class::<attempts::NativeAttempts>()?;
     module.add_class::<Handle>()?;
     module.add_class::<group::NativeGroup>()?;
     module.add_class::<group::Completion>()?;

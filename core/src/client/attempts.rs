@@ -11,6 +11,14 @@ use crate::types::error::{Code, Error, ErrorKind, Outcome, Result};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// A member gives up earlier than its client, so that its reason arrives in time: by a quarter of
+/// the timeout, up to this.
+const ANSWER_MARGIN_MAX: Duration = Duration::from_secs(1);
+
+/// The part of a timeout after which there is still time to answer.
+pub fn shortly_before(timeout: Duration) -> Duration {
+    timeout - (timeout / 4).min(ANSWER_MARGIN_MAX)
+}
 
 /// What a second attempt would do, and how a [`Router`](super::Router) sends one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +128,7 @@ impl Attempts {
         // A hurried last attempt would only lose this one's reason, and its certain outcome.
         let left = self.end.saturating_duration_since(now);
         let is_hurried = (error.code, error.outcome) == (Code::Timeout, Outcome::Rejected)
-            && left < now.saturating_duration_since(self.begun);
+            && left < now.saturating_duration_since(self.begun).min(ANSWER_MARGIN_MAX);
         let is_unsafe = self.may_have_effect && self.kind == CallKind::Once;
         if !may_pass || is_hurried || is_unsafe && !is_on(Bug::RepeatAWriteWithoutAKey) {
             return Err(self.fail(error));
@@ -163,5 +171,64 @@ impl RetryBackoff {
     pub async fn wait(&mut self, scheduler: &Scheduler, left: Duration) -> bool {
         let Some(pause) = self.next_pause(left) else { return false };
         scheduler.sleep(pause).await.is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use RetryScope::{Elections, Failovers, Shortages};
+
+    const TIMEOUT: Duration = Duration::from_secs(30);
+
+    fn begin(kind: CallKind, scope: RetryScope) -> (Attempts, Instant) {
+        let now = Instant::now();
+        (Attempts::new(kind, scope, now, TIMEOUT), now)
+    }
+
+    #[test]
+    fn each_scope_covers_its_own_trouble() {
+        for (code, covering) in [
+            (Code::NoLeader, &[Elections, Shortages, Failovers][..]),
+            (Code::Busy, &[Shortages, Failovers]),
+            (Code::NoSpace, &[Shortages]),
+            (Code::SyncFailed, &[Failovers]),
+            (Code::Closed, &[]),
+            (Code::EvaluateFailed, &[]),
+            (Code::OutcomeLost, &[]),
+        ] {
+            let mut scopes = vec![Elections, Shortages, Failovers];
+            scopes.retain(|scope| scope.covers(&Error::rejected(code, "")));
+            assert_eq!(scopes, covering, "{code}");
+        }
+    }
+
+    #[test]
+    fn after_an_unknown_outcome_a_call_is_never_rejected_and_repeated_only_if_that_is_safe() {
+        for &code in Code::ALL {
+            for scope in [Elections, Shortages, Failovers] {
+                let (mut once, now) = begin(CallKind::Once, scope);
+                let error = once.pause_after(now, Error::unknown(code, "")).unwrap_err();
+                assert_eq!((error.code, error.outcome), (code, Outcome::Unknown));
+
+                let (mut keyed, now) = begin(CallKind::Repeatable, scope);
+                keyed.pause_after(now, Error::unknown(Code::Unreachable, "")).unwrap();
+                let error = keyed.pause_after(now + TIMEOUT, Error::rejected(code, ""));
+                assert_eq!(error.unwrap_err().outcome, Outcome::Unknown);
+
+                let (mut read, now) = begin(CallKind::Read, scope);
+                let error = read.pause_after(now + TIMEOUT, Error::unknown(code, ""));
+                assert_eq!(error.unwrap_err().outcome, Outcome::Rejected);
+            }
+        }
+    }
+
+    #[test]
+    fn an_attempt_that_times_out_is_the_last_only_if_it_had_all_the_time() {
+        let timeout = || Error::rejected(Code::Timeout, "");
+        let (mut attempts, now) = begin(CallKind::Once, Failovers);
+        attempts.pause_after(now + TIMEOUT * 2 / 3, timeout()).unwrap();
+        let answered_at = now + shortly_before(TIMEOUT) + FIRST_PAUSE;
+        attempts.pause_after(answered_at, timeout()).unwrap_err();
     }
 }

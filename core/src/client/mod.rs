@@ -25,7 +25,7 @@ mod search;
 mod session;
 mod shared_work;
 
-pub use self::attempts::{Attempts, CallKind, RetryBackoff, RetryScope};
+pub use self::attempts::{Attempts, CallKind, RetryBackoff, RetryScope, shortly_before};
 pub(crate) use self::connections::{Connections, OwnNode};
 pub(crate) use self::endpoints::Tcp;
 pub use self::endpoints::{Endpoints, Network};
@@ -33,5 +33,4 @@ pub use self::handle::Client;
 pub(crate) use self::keyed::{KeyedCall, hash_start};
 pub use self::query_watch::QueryWatch;
 pub use self::router::Router;
-pub(crate) use self::router::shortly_before;
 pub use self::session::{ControlClient, ControlSession};

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use super::attempts::CallKind;
+use super::attempts::{CallKind, shortly_before};
 use super::connections::{Connections, OwnNode};
 use super::endpoints::{ANSWER_TIMEOUT, Endpoints, Network, Tcp};
 use super::history::SeenHistories;
@@ -43,9 +43,6 @@ const IDLE_PROBE_INTERVAL: Duration = Duration::from_secs(5);
 const CONNECT_PAUSE: Duration = Duration::from_millis(100);
 /// A client that cannot connect says so this often.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
-/// A member gives up earlier than its client, so that its reason arrives in time: by a quarter of
-/// the timeout, up to this.
-const ANSWER_MARGIN_MAX: Duration = Duration::from_secs(1);
 /// For the calls of one client, each with about what its task takes.
 const PENDING_BYTES_MAX: usize = 128 << 20;
 const CALL_OVERHEAD_BYTES: usize = 2 << 10;
@@ -113,11 +110,6 @@ pub(crate) struct RoutedCall<'a> {
 
 /// Makes the request of an attempt, from the time that the member has.
 pub(crate) type MakeCall<'a> = dyn Fn(Duration) -> GroupCall + Sync + 'a;
-
-/// The part of a timeout after which there is still time to answer.
-pub(crate) fn shortly_before(timeout: Duration) -> Duration {
-    timeout - (timeout / 4).min(ANSWER_MARGIN_MAX)
-}
 
 impl Router {
     /// Returns at once.

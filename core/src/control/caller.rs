@@ -15,7 +15,7 @@ use super::link::{ControlLink, LinkOutbox, Order, OutboxPosition, Priority};
 use super::messages::{ControlAnswer, ControlRequest, GO_AWAY, decode, encode, gone_away};
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
-use crate::os::stream::Stream;
+use crate::os::stream::{ReadinessWatch, Stream};
 use crate::runtime::{LoopCommand, NodeHandle, PollSource, Poller};
 use crate::task::scheduler::Scheduler;
 use crate::task::{expire, first};
@@ -56,7 +56,16 @@ struct CallsInFlight {
 impl ControlCaller {
     pub fn new(poller: &Arc<Poller>, stream: Box<dyn Stream>) -> Result<ControlCaller> {
         let watch = poller.new_watch();
-        let link = ControlLink::new(stream, &watch, Order::Kept, ANSWER_BYTES_MAX)?;
+        let (caller, source) = ControlCaller::with_source(stream, &watch)?;
+        poller.add(&watch, source);
+        Ok(caller)
+    }
+
+    fn with_source(
+        stream: Box<dyn Stream>,
+        watch: &ReadinessWatch,
+    ) -> Result<(ControlCaller, CallerSource)> {
+        let link = ControlLink::new(stream, watch, Order::Kept, ANSWER_BYTES_MAX)?;
         let outbox = link.outbox().clone();
         let calls = Mutex::new(Some(CallsInFlight::default()));
         let fork_generation = fork_generation();
@@ -67,8 +76,7 @@ impl ControlCaller {
             is_retired: Default::default(),
             fork_generation,
         });
-        poller.add(&watch, CallerSource { link, shared: shared.clone() });
-        Ok(ControlCaller(shared))
+        Ok((ControlCaller(shared.clone()), CallerSource { link, shared }))
     }
 
     /// **Errors**: `Unreachable` if the connection has ended, or is about to; `Busy`; `TooLarge`.
@@ -290,4 +298,33 @@ pub async fn dial_node(
 
 pub(crate) fn with_unknown_outcome(error: Error) -> Error {
     Error { outcome: Outcome::Unknown, ..error }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::net::Shutdown;
+    use std::task::Waker;
+
+    use super::*;
+    use crate::os::stream;
+    use crate::os::{fork::CloseOnFork, socket};
+
+    #[test]
+    fn a_request_is_not_written_to_a_connection_that_the_other_end_has_closed() {
+        let poll = mio::Poll::new().unwrap();
+        let registry = Some(Arc::new(poll.registry().try_clone().unwrap()));
+        let watch = ReadinessWatch::new(1, Waker::noop().clone(), registry);
+        let (near, far) = socket::pair().unwrap();
+        // Like a proxy's end of TCP, it still takes bytes.
+        far.shutdown(Shutdown::Write).unwrap();
+        let stream = stream::of_socket(CloseOnFork::adopt(near));
+        let (caller, mut source) = ControlCaller::with_source(stream, &watch).unwrap();
+        let mut call = caller.send(&ControlRequest::Ping, Priority::Ordinary).unwrap();
+        assert!(!source.poll());
+        drop(source);
+        let answer = Pin::new(&mut call).poll(&mut Context::from_waker(Waker::noop()));
+        assert!(matches!(answer, Poll::Ready(Err(error)) if error.outcome == Outcome::Rejected));
+        assert_eq!((&far).read(&mut [0]).unwrap(), 0);
+    }
 }

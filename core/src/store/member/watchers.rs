@@ -270,4 +270,19 @@ mod tests {
         assert_eq!(watchers.count(), 1);
         assert_eq!(watchers.jump(7).0[0].1, Cursor::after(9));
     }
+
+    #[test]
+    fn quiet_watchers_report_their_progress_once_a_compaction_may_have_passed_them() {
+        let watchers = Watchers::new(1);
+        let range = KeyRange::Key("quiet".into());
+        let start = Cursor::after(1);
+        let _waiting = watchers.wait(&range, start, 1).unwrap().unwrap();
+        assert!(watchers.advance([(start, &b"busy"[..])].into_iter(), 9).0.is_empty());
+        assert_eq!(watchers.on_compacted(5).0[0].1, Cursor::after(9));
+        assert!(
+            watchers.is_progress_due(start) && watchers.wait(&range, start, 9).unwrap().is_none()
+        );
+        let _waiting = watchers.wait(&range, Cursor::after(9), 9).unwrap().unwrap();
+        assert!(watchers.on_compacted(9).0.is_empty());
+    }
 }

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Generator
 from typing import Any
 
-from libraft._libraft import Future, check_may_block
+from libraft._libraft import Future, NativeAttempts, check_may_block
 from libraft._values import Duration, seconds
 from libraft.errors import Error
 from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UnavailableError, UsageError
@@ -16,8 +16,6 @@ from libraft.sqlite.machine import refuse_in_execute
 
 # A call yields what it waits for: a future or None, and the longest wait in seconds.
 type Steps[T] = Generator[tuple[Future[Any] | None, float], None, T]
-
-_RETRY_PAUSE_S = 0.05
 
 
 def deadline_after(timeout: Duration | None) -> float:
@@ -42,20 +40,18 @@ def read[T](call: Callable[[], Future[T]], deadline: float) -> Steps[T]:
 
 
 def retry[T](attempt: Callable[[], Steps[T]], deadline: float, *, is_idempotent: bool) -> Steps[T]:
-    # After one unknown outcome, a later rejection does not mean that the call had no effect.
-    is_unknown = False
+    attempts = NativeAttempts(is_idempotent, deadline - time.monotonic())
     while True:
         try:
             return (yield from attempt())
         except Error as error:
-            was_unknown, is_unknown = is_unknown, is_unknown or error.outcome == Outcome.UNKNOWN
-            may_retry = is_idempotent if isinstance(error, OutcomeUnknownError) else error.retriable
-            if not may_retry or time.monotonic() + _RETRY_PAUSE_S >= deadline:
-                if was_unknown and error.outcome != Outcome.UNKNOWN:
+            pause_s = attempts.pause_after(error.code, error.outcome)
+            if pause_s is None:
+                if attempts.may_have_effect() and error.outcome == Outcome.REJECTED:
                     message = f"an earlier attempt may have been applied; the last failed: {error}"
                     raise _unknown(message, error.code) from error
                 raise
-        yield None, _RETRY_PAUSE_S
+        yield None, pause_s
 
 
 def _timeout(has_effect: bool) -> Error:
