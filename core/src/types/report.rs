@@ -191,4 +191,8 @@ pub struct LeaderReport {
     pub released_index: Index,
     /// The working voters that cannot connect to the member, or it to them: see `health/links.rs`.
     pub unlinked: Vec<RaftId>,
+    /// A node of this catalog does not answer, which may be a voter of other groups. On the wire it
+    /// follows the other fields, if it is set.
+    #[serde(skip)]
+    pub misses_node: bool,
 }

@@ -84,6 +84,8 @@ struct MetaRecord {
     data: Bytes,
     #[prost(bool, tag = "42")]
     was_deleted: bool,
+    #[prost(bool, tag = "43")]
+    has_joined: bool,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -164,6 +166,8 @@ pub struct Meta {
     /// linearizable read since. So its state may be arbitrarily old, even if it was added again. It
     /// has no effect on consensus: after a restart, the replica takes part until it is told again.
     pub was_removed: bool,
+    /// As this member, a node with `join` has once been without the problem `Joining`.
+    pub has_joined: bool,
     pub initial_nodes: Vec<NodeId>,
     /// The incarnations of the initial members that are known so far.
     pub stored: BTreeMap<RaftId, Uuid>,
@@ -340,6 +344,7 @@ impl Meta {
             data: self.data.clone(),
             was_deleted: self.was_deleted,
             was_removed: self.was_removed,
+            has_joined: self.has_joined,
             initial_nodes: self.initial_nodes.clone(),
             stored: stored.collect(),
             members: or_empty(&self.members),
@@ -413,6 +418,7 @@ impl Meta {
             data: record.data,
             was_deleted: record.was_deleted,
             was_removed: record.was_removed,
+            has_joined: record.has_joined,
             initial_nodes: record.initial_nodes,
             stored,
             versions,
@@ -561,6 +567,7 @@ mod tests {
             data: "a to m".into(),
             was_deleted: true,
             was_removed: true,
+            has_joined: true,
             initial_nodes: vec![10, 20],
             stored: BTreeMap::from([
                 (RaftId::new(1), Uuid([8; 16])),

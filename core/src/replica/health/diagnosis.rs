@@ -257,6 +257,8 @@ impl<'a, C> Diagnosis<'a, C> {
                 released_log::released_index(&self.cx.meta, &reports, member)
             },
             unlinked: quorum.unlinked_from(member),
+            misses_node: self.cx.options.is_catalog
+                && !reports.membership().raft_ids().all(|id| standby::is_present(&reports, id)),
         }
     }
 

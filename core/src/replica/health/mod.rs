@@ -46,8 +46,6 @@ pub struct HealthTracker<C> {
     pauses: SnapshotPauses,
     conflicts: FormationConflicts,
     sleep_tracker: SleepTracker,
-    /// It has once been without the problem `Joining`, as a member.
-    has_joined: bool,
     /// The replica stops, and a standby was there to take its vote.
     pub hands_over_vote: bool,
     /// The last removal came without a request to pause, which a member gets if it answers.
@@ -96,7 +94,6 @@ impl<C> HealthTracker<C> {
             sample: HealthSample::default(),
             announced: ReportedHealth::default(),
             leader_transfer: LeaderTransfer::new(),
-            has_joined: false,
             hands_over_vote: false,
             was_removed_unheard: false,
             failover: None,
@@ -157,8 +154,7 @@ impl<C> HealthHandler<'_, C> {
         if self.hears_leader() || self.phase.consensus().is_none() {
             self.health.sample.led_at = self.cx.now();
         }
-        let diagnosis = self.diagnosis();
-        self.health.has_joined |= diagnosis.roster().is_some_and(|it| !diagnosis.is_joining(&it));
+        self.check_joining();
         self.check_commits();
         self.check_reads();
         self.log_leadership();
@@ -179,6 +175,18 @@ impl<C> HealthHandler<'_, C> {
             _ => self.cx.now(),
         };
         sample.machine_stuck_since = has_work.then_some(since);
+    }
+
+    fn check_joining(&mut self) {
+        let diagnosis = self.diagnosis();
+        if self.cx.options.is_joiner
+            && !self.cx.meta.has_joined
+            && diagnosis.roster().is_some_and(|roster| !diagnosis.is_joining(&roster))
+            && diagnosis.can_progress()
+        {
+            self.cx.meta.has_joined = true;
+            self.cx.record_meta();
+        }
     }
 
     fn check_commits(&mut self) {

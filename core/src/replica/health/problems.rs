@@ -13,7 +13,7 @@ use crate::replica::members::{ReplicaPhase, Roster, standby, succession, witness
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
 use crate::types::problem::{Problem, ProblemKind, Severity};
-use crate::types::report::{Impairment, PauseLength};
+use crate::types::report::{Impairment, LeaderReport, PauseLength};
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status, with this code unless its cause has one.
@@ -334,7 +334,7 @@ impl<C> Diagnosis<'_, C> {
     }
 
     /// Whether the stop of an old server could now cost the majority. Where no vote moves by itself,
-    /// a new node waits until it has once seen the group with all of its voters.
+    /// a new node waits until it has once seen the group with all of its servers.
     pub(super) fn is_joining(&self, roster: &Roster<'_>) -> bool {
         let membership = roster.membership();
         let Some(own) = roster.own_member() else { return true };
@@ -342,10 +342,11 @@ impl<C> Diagnosis<'_, C> {
             return !own.is_standby;
         }
         let tolerable = (membership.voters().count() as u64).saturating_sub(1) / 2;
+        let is_short =
+            |report: &LeaderReport| report.failures_tolerated < tolerable || report.misses_node;
         !own.is_or_becomes_voter()
-            && roster.leader_report().is_none_or(|report| report.failures_tolerated < tolerable)
-            && self.cx.options.boot_counter == 1
-            && !self.health.has_joined
+            && !self.cx.meta.has_joined
+            && roster.leader_report().is_none_or(is_short)
     }
 
     /// Whether the snapshot from which it would start again is lost or unavailable.

@@ -107,6 +107,7 @@ pub fn rejoin<C>(
     phase.set_removal(None);
     let Some(consensus) = phase.consensus_mut() else { return Ok(()) };
     cx.meta.raft_id = raft_id;
+    cx.meta.has_joined = false;
     cx.sync_meta();
     tracing::info!(group = cx.group_id(), raft_id = raft_id.raw(), "added to the group again");
     members.connect(cx);

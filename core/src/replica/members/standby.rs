@@ -58,7 +58,7 @@ fn has_gone(reports: &Reports<'_>, voter: RaftId, leads_since: Tick) -> bool {
         || silent_ticks(reports, voter, leads_since) >= reports.clock.elections(elections)
 }
 
-fn is_present(reports: &Reports<'_>, member: RaftId) -> bool {
+pub fn is_present(reports: &Reports<'_>, member: RaftId) -> bool {
     member == reports.own_id || reports.answers(member) && reports.peers().is_connected(member)
 }
 

@@ -135,12 +135,25 @@ fn where_no_vote_moves_a_new_joiner_is_not_ready_while_a_voter_is_missing() {
         world.run(&[&[1, 2, 3, 4]], 20);
         world.run(&[&[1, 3, 4]], 20);
         world.change(1, vec![learner(5)]);
+        world.propose(1, "a");
         world.run(&[&[1, 3, 4, 5]], 100);
         assert_eq!(members(&world, 1), [vec![1, 2, 3], vec![4, 5]]);
         assert_eq!(
             (problems(&world, 4), problems(&world, 5)),
             (vec![], vec![ProblemKind::Joining])
         );
+        for node_id in [4, 5] {
+            world.crash(node_id);
+            world.restart(node_id).unwrap();
+        }
+        world.run(&[&[1, 3, 4, 5]], 30);
+        assert_eq!(
+            (problems(&world, 4), problems(&world, 5)),
+            (vec![], vec![ProblemKind::Joining])
+        );
+        world.run(&[&[1, 3, 5]], 20);
+        world.run(&[&[1, 2, 3, 5]], 30);
+        assert_eq!(problems(&world, 5).is_empty(), !is_catalog, "its learners are servers too");
         world.run(&[&[1, 2, 3, 4, 5]], 20);
         assert_eq!(problems(&world, 5), []);
     }

@@ -123,7 +123,8 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
     match body {
         PeerMessage::Raft(message) => encode_raft(message, out),
         PeerMessage::Heartbeat { term, commit, read_context, report } => {
-            put(&(term, commit, read_context, report), out)
+            put(&(term, commit, read_context, report), out)?;
+            put_added(&report.misses_node, out)
         }
         PeerMessage::HeartbeatResponse { term, read_context, report } => {
             put(&(term, read_context, report), out)?;
@@ -216,10 +217,11 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
     match kind {
         BODY_RAFT => decode_raft(bytes).map(PeerMessage::Raft),
         BODY_HEARTBEAT => {
-            let (term, commit, read_context, report) = parse(&bytes)?;
+            let ((term, commit, read_context, report), added) = split(&bytes)?;
             let term = in_range(term)?;
             let commit = in_range(commit)?;
-            Ok(PeerMessage::Heartbeat { term, commit, read_context, report: of_leader(report)? })
+            let report = of_leader(report, added)?;
+            Ok(PeerMessage::Heartbeat { term, commit, read_context, report })
         }
         BODY_HEARTBEAT_RESPONSE => {
             let ((term, read_context, report), added) = split(&bytes)?;
@@ -342,7 +344,8 @@ fn printable_change(mut change: Box<ChangeMessage>) -> Box<ChangeMessage> {
     change
 }
 
-fn of_leader(report: Box<LeaderReport>) -> Result<Box<LeaderReport>, WireError> {
+fn of_leader(mut report: Box<LeaderReport>, added: &[u8]) -> Result<Box<LeaderReport>, WireError> {
+    report.misses_node = parse_added(added)?;
     check_report(&[report.commit_index, report.released_index], &report.unlinked)?;
     Ok(report)
 }

@@ -130,6 +130,7 @@ fn random_envelope(random: &mut Random) -> Envelope {
                 successor: RaftId::new(random.next()),
                 released_index: random.number(),
                 unlinked: random_members(random),
+                misses_node: random.below(2) == 0,
                 ..LeaderReport::default()
             }),
         },
