@@ -26,6 +26,8 @@ pub const HANDSHAKE_BYTES_MAX: usize = 4096;
 pub const CLUSTER_BYTES_MAX: usize = 128;
 /// How many recovery plans a handshake names.
 pub const PLANS_MAX: usize = 32;
+/// The lowest feature level that a peer must support. A group may still be at a lower one.
+const PEER_LEVEL_MIN: u32 = 2;
 /// Maximum length of a refusal's reason, in bytes.
 const SENTENCE_BYTES_MAX: usize = 1000;
 
@@ -150,8 +152,8 @@ impl Hello {
         })
     }
 
-    /// The answer of node `own` to this hello. It checks the protocol version, the cluster, and
-    /// that the dialing end has reached the node it wanted.
+    /// The answer of node `own` to this hello. It checks the protocol version, the cluster, the
+    /// feature level, and that the dialing end has reached the node it wanted.
     pub fn answer(&self, own: &PeerInfo) -> Result<Welcome, Refuse> {
         let peer = &self.peer_info;
         let refuse = |sentence: String| Err(Refuse::new(Code::HandshakeRefused, sentence));
@@ -163,6 +165,7 @@ impl Hello {
             ));
         }
         check_cluster(peer, own)?;
+        check_level(peer, own)?;
         if self.expected_node_id != 0 && self.expected_node_id != own.identity.node_id {
             return refuse(format!(
                 "node {} looks for node {} at this address, but this is node {}: correct the \
@@ -219,6 +222,7 @@ impl Welcome {
             ));
         }
         check_cluster(peer, own)?;
+        check_level(peer, own)?;
         if expected.node_id != 0 && expected.node_id != peer.identity.node_id {
             return refuse(format!(
                 "node {} answers at the address of node {}: correct the address of one of them",
@@ -280,6 +284,18 @@ fn check_cluster(peer: &PeerInfo, own: &PeerInfo) -> Result<(), Refuse> {
         "node {} belongs to the cluster {:?}, node {} to {:?}: nodes of different clusters do not \
          talk to each other",
         peer.identity.node_id, peer.cluster, own.identity.node_id, own.cluster,
+    );
+    Err(Refuse::new(Code::HandshakeRefused, sentence))
+}
+
+fn check_level(peer: &PeerInfo, own: &PeerInfo) -> Result<(), Refuse> {
+    if peer.feature_level >= PEER_LEVEL_MIN {
+        return Ok(());
+    }
+    let sentence = format!(
+        "the libraft of node {} has feature level {}, and node {} needs at least {PEER_LEVEL_MIN}: \
+         upgrade the older one",
+        peer.identity.node_id, peer.feature_level, own.identity.node_id,
     );
     Err(Refuse::new(Code::HandshakeRefused, sentence))
 }
@@ -561,6 +577,24 @@ mod tests {
         welcome.protocol = 1;
         welcome.peer_info.cluster = "other".to_string();
         assert!(welcome.check(&peer_info(1), any(2)).is_err());
+    }
+
+    #[test]
+    fn both_ends_refuse_a_peer_of_feature_level_1_and_accept_one_of_level_2() {
+        let own = peer_info(1);
+        let at_both_ends = |feature_level| {
+            let peer_info = PeerInfo { feature_level, ..peer_info(2) };
+            let hello = Hello::new(peer_info.clone(), ConnectionIntent::Messages, any(1));
+            let hello = Hello::decode(&arrived(&hello.encode())).unwrap();
+            let welcome = Welcome { protocol: PROTOCOL_MAX, peer_info };
+            let welcome = decode_answer(&arrived(&welcome.encode())).unwrap().unwrap();
+            [hello.answer(&own).map(drop), welcome.check(&own, any(2))]
+        };
+        for refuse in at_both_ends(1).map(Result::unwrap_err) {
+            assert_eq!(refuse.code, Code::HandshakeRefused);
+            assert!(refuse.sentence.contains("node 2 has feature level 1"), "{refuse:?}");
+        }
+        assert_eq!(at_both_ends(2), [Ok(()), Ok(())]);
     }
 
     #[test]

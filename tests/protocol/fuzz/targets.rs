@@ -135,12 +135,19 @@ fn peer_info(node_id: u64) -> PeerInfo {
     }
 }
 
+/// The seeds of feature level 1 have the frozen bytes, and are refused.
 fn handshake_seeds() -> Vec<Vec<u8>> {
-    let hello =
-        Hello::new(peer_info(1), ConnectionIntent::Messages, peer_info(2).identity).encode();
-    let welcome = Welcome { protocol: PROTOCOL_MAX, peer_info: peer_info(1) }.encode();
-    let bodies = [&hello, &welcome].map(|frame| frame[HEADER_BYTES..].to_vec());
-    [vec![hello, welcome], bodies.to_vec()].concat()
+    let mut seeds = Vec::new();
+    for feature_level in [1, 2] {
+        let own = PeerInfo { feature_level, ..peer_info(1) };
+        let hello = Hello::new(own.clone(), ConnectionIntent::Messages, peer_info(2).identity);
+        let welcome = Welcome { protocol: PROTOCOL_MAX, peer_info: own };
+        for frame in [hello.encode(), welcome.encode()] {
+            seeds.push(frame[HEADER_BYTES..].to_vec());
+            seeds.push(frame);
+        }
+    }
+    seeds
 }
 
 fn framed(kind: FrameKind, body: &[u8]) -> Option<frame::WireFrame> {
