@@ -25,8 +25,7 @@ const REDIAL_INTERVAL: Duration = Duration::from_millis(BACKOFF_MAX_MS + BACKOFF
 /// For how many election timeouts an emptied member waits to be added before it asks the others.
 const SURVEY_ELECTIONS: u32 = 3;
 
-/// By node. `None` for a node whose libraft is too old to tell.
-type SurveyAnswers = BTreeMap<NodeId, Option<HeldId>>;
+type SurveyAnswers = BTreeMap<NodeId, HeldId>;
 
 impl Agent {
     /// Checks that a new group may take an id. Call it after a read of the catalog.
@@ -39,7 +38,7 @@ impl Agent {
         let leaving = self.applied.state().replicas_that_give_way(group_id, &nodes);
         let answers = self.survey_for_creation(group_id, &nodes).await?;
         for (node_id, held) in answers {
-            let Some(generation) = held.and_then(|held| held.generation) else { continue };
+            let Some(generation) = held.generation else { continue };
             if leaving.contains(&(node_id, generation)) || is_on(Bug::CreateAnIdThatIsHeld) {
                 continue;
             }
@@ -89,7 +88,7 @@ impl Agent {
         let mut nodes = Vec::from_iter(record.nodes());
         let answers = self.survey(id, &nodes).await?;
         let is_replica = |held: &HeldId| held.has_joined && held.generation == Some(generation);
-        if answers.values().any(|held| held.as_ref().is_none_or(is_replica)) {
+        if answers.values().any(is_replica) {
             return Ok(None);
         }
         nodes.retain(|node_id| !answers.contains_key(node_id));
@@ -112,7 +111,7 @@ impl Agent {
         let is_first = self.applied.state().last_generation() == 0 && nodes.len() > 1;
         let caller = if is_first { self.listen_for_earlier_catalog().await? } else { None };
         let answers = self.survey(group_id, nodes).await?;
-        let mut seen = answers.values().flatten().filter_map(|held| held.second_catalog.clone());
+        let mut seen = answers.values().filter_map(|held| held.second_catalog.clone());
         let Some(evidence) = seen.next().or(caller) else { return Ok(answers) };
         if is_on(Bug::CreateBesideASecondCatalog) {
             return Ok(answers);
@@ -156,13 +155,12 @@ impl Agent {
     }
 
     /// `None` if the node is away. Any other must answer.
-    async fn ask(&self, node_id: NodeId, group_id: GroupId) -> Result<Option<Option<HeldId>>> {
+    async fn ask(&self, node_id: NodeId, group_id: GroupId) -> Result<Option<HeldId>> {
         let end = self.deadline();
         let mut backoff = self.backoff();
         while !self.node.is_silent(node_id) {
             match self.surveyor.ask(node_id, group_id).await {
-                Ok(held) => return Ok(Some(Some(held))),
-                Err(error) if error.code == Code::NewerFormat => return Ok(Some(None)),
+                Ok(held) => return Ok(Some(held)),
                 Err(_) if self.node.reach(node_id).is_none() => break,
                 Err(error) if end.has_passed() => {
                     let message = format!(

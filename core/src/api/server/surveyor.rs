@@ -24,7 +24,7 @@ impl Surveyor {
 
     /// Makes one attempt.
     ///
-    /// **Errors**: `NewerFormat` if the node does not know the question; those of the connection.
+    /// **Errors**: those of the connection.
     pub async fn ask(&self, node_id: NodeId, group_id: GroupId) -> Result<HeldId> {
         if node_id == self.node.identity().node_id {
             return Ok(held_id(&self.node, group_id));

@@ -41,12 +41,13 @@ pub struct Begin {
     pub stream_bytes: u64,
 }
 
-/// What the receiver asks of the sender. 1.0.0-rc.1 knows only the first field.
+/// What the receiver asks of the sender.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub(super) struct Accept {
     /// It has no blocks, and answers no offer.
     #[prost(bool, tag = "1")]
     pub(super) wants_all: bool,
+    /// Always set: a sender of 1.0.0-rc.2 compresses only then.
     #[prost(bool, tag = "2")]
     pub(super) reads_compressed: bool,
     /// It may lack the room, and answers a Size.

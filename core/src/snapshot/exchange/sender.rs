@@ -30,7 +30,7 @@ pub enum SnapshotSource {
 
 /// Sends a snapshot. On success, the peer has the whole snapshot, verified and durable. Nothing is
 /// read from `source` before the peer has accepted it, and only the blocks that it lacks are sent.
-/// They are compressed if the sender `compresses`, and the peer can read that.
+/// They are compressed if the sender `compresses`.
 ///
 /// `progress` is called after each block with the number of stream bytes that the peer has, or that
 /// are in flight.
@@ -71,7 +71,6 @@ pub fn send_snapshot(
         TransferMessage::Done => return Ok(()),
         _ => return Err(broken("the peer did not say whether it accepts the snapshot")),
     };
-    sender.compresses &= sender.accept.reads_compressed;
     let sent = match source {
         SnapshotSource::Stored(reader) => sender.send_stored(reader),
         SnapshotSource::Live { saver, sizes, keys } => {
