@@ -10,7 +10,7 @@ use super::{Archive, BackupManifest, ChainTip};
 use crate::replica::Membership;
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, GroupId, Index, Uuid};
+use crate::types::ids::{GroupId, Index, Uuid};
 
 #[derive(Default)]
 pub(crate) struct BackupBaseline {
@@ -148,39 +148,19 @@ impl BackupBaseline {
         is_own.then(|| (ChainTip::resume(state, last, &self.listing), last))
     }
 
-    /// The chain of the next state, and the backup whose blocks that shares. A new chain gets `id`.
-    ///
-    /// **Errors**: `Unsupported` if there is a key, and the group's feature level is too low.
-    pub(super) fn next_chain(
-        &self,
-        formation: Uuid,
-        feature_level: u32,
-        id: u32,
-    ) -> Result<(BackupChain, Option<&BackupManifest>)> {
+    /// The chain of the next state. A new one gets `id`.
+    pub(super) fn next_chain(&self, formation: Uuid, id: u32) -> BackupChain {
         let BackupBaseline { group_id, key_id, .. } = *self;
-        let has_increments = feature_level >= FEATURE_LEVEL_INCREMENTS;
-        if key_id.is_some() && !has_increments {
-            let message = "backups are encrypted only once all members of the group are upgraded \
-                           from 1.0.0-rc.1, and no plain one is made with `backup_key`";
-            return Err(Error::rejected(Code::Unsupported, message));
-        }
         let last = self.listing.chains().rfind(|it| !self.listing.is_deleted(it.generation()));
         let Some(last) = last.filter(|last| last.formation == formation) else {
             let highest = self.listing.chains().next_back().map_or(0, |it| it.formation_number);
             let formation_number = highest.saturating_add(1);
-            let first =
-                BackupChain { group_id, formation_number, formation, number: 1, id, key_id };
-            return Ok((first, None));
+            return BackupChain { group_id, formation_number, formation, number: 1, id, key_id };
         };
         // Its full backup has failed, and is resumed, or another member is making it.
         if last.key_id == key_id && self.listing.paths().all(|path| path.chain != last) {
-            return Ok((last, None));
+            return last;
         }
-        // 1.0.0-rc.1 knows no increments of entries, only states that share their blocks.
-        let base = self.previous.as_ref().map(|(_, last)| last);
-        let base =
-            base.filter(|it| it.path.chain == last && !has_increments && !it.ends_its_chain());
-        let next = BackupChain { number: last.number.saturating_add(1), id, key_id, ..last };
-        Ok((base.map_or(next, |_| last), base))
+        BackupChain { number: last.number.saturating_add(1), id, key_id, ..last }
     }
 }

@@ -84,22 +84,15 @@ struct BackupFields {
 }
 
 impl BackupManifest {
-    /// A state. It is a full backup, unless it shares the blocks of `base`.
-    pub(super) fn new(
+    /// The state with which a chain begins.
+    pub(super) fn full(
         path: BackupPath,
         origin: BackupOrigin,
         snapshot: Manifest,
         written_bytes: u64,
-        base: Option<&BackupManifest>,
     ) -> BackupManifest {
-        // The manifests count, so that a chain also ends if its increments add no block.
         let own_bytes = (snapshot.encode().len() + origin.data.len()) as u64;
-        let (full_bytes, increments_bytes) = match base {
-            None => (snapshot.stream_bytes + own_bytes, 0),
-            Some(it) => {
-                (it.full_bytes, it.increments_bytes.saturating_add(written_bytes + own_bytes))
-            }
-        };
+        let full_bytes = snapshot.stream_bytes + own_bytes;
         BackupManifest {
             path,
             origin,
@@ -108,14 +101,9 @@ impl BackupManifest {
             last_entry_crc: None,
             written_bytes,
             full_bytes,
-            increments_bytes,
+            increments_bytes: 0,
             chain_blocks: Vec::new(),
         }
-    }
-
-    /// Whether the increments outweigh the full backup.
-    pub(super) fn ends_its_chain(&self) -> bool {
-        self.increments_bytes > self.full_bytes
     }
 
     /// The blocks that are objects of the chain.

@@ -11,7 +11,7 @@ use crate::disk::MemoryDisk;
 use crate::machine::MachineKind;
 use crate::replica::{ConfiguredRole, MemberRecord, Membership};
 use crate::snapshot::writer::BlockSink;
-use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
+use crate::snapshot::{Block, DirectoryStorage, Manifest, SnapshotPoint};
 use crate::types::charter::with_generation;
 use crate::types::error::{Code, Result};
 use crate::types::ids::RaftId;
@@ -34,13 +34,22 @@ struct Source {
     now_seconds: u64,
     /// How many blocks of the state never change. One more changes with each index.
     constant_parts: u64,
+    /// Whether it adds states to a chain. Otherwise all its backups are made by [`BackupWriter`].
+    adds_states: bool,
 }
 
 impl Source {
-    /// Each of its chains has a full backup and one increment.
+    /// Each of its chains has a full backup and one further state: see [`Source::add_state`].
     fn new(storage: Arc<dyn Storage>) -> Source {
         let formation = Uuid([0x88; 16]);
-        Source { storage, cluster: "tests", formation, now_seconds: 1, constant_parts: 0 }
+        Source {
+            storage,
+            cluster: "tests",
+            formation,
+            now_seconds: 1,
+            constant_parts: 0,
+            adds_states: true,
+        }
     }
 
     fn in_memory() -> Source {
@@ -74,16 +83,65 @@ impl Source {
             data: Bytes::from_static(b"tenant"),
             made_at_seconds: self.now_seconds,
         };
+        let mut parts = Vec::from_iter((0..self.constant_parts).map(|it| part(200 + it)));
+        // It grows, so that one increment of a state without constant parts ends its chain.
+        parts.push(part(index));
+        let listing = baseline.listing();
+        let last_chain = listing.chains().rfind(|it| !listing.is_deleted(it.generation()));
+        if let Some((_, base)) = baseline.tip(self.formation)
+            && self.adds_states
+            && Some(base.path.chain) == last_chain
+            && base.increments_bytes <= base.full_bytes
+        {
+            return self.add_state(base, origin, point, &parts);
+        }
         let storage = self.storage.clone();
         let proceed = Box::new(|| Ok(()));
         let mut writer =
             BackupWriter::begin(storage, [].into(), &baseline, snapshot, origin, point, proceed)?;
-        for it in 0..self.constant_parts {
-            writer.take(&part(200 + it))?;
+        for part in &parts {
+            writer.take(part)?;
         }
-        // It grows, so that one increment of a state without constant parts ends its chain.
-        writer.take(&part(index))?;
         writer.finish()
+    }
+
+    /// Continues a chain as the release candidates do at feature level 1: with a state that shares
+    /// the blocks of `base`. Archives have such chains, and they need no log.
+    fn add_state(
+        &self,
+        base: &BackupManifest,
+        origin: BackupOrigin,
+        point: SnapshotPoint,
+        parts: &[Vec<u8>],
+    ) -> Result<Option<Backup>> {
+        let chain = base.path.chain;
+        let present = Vec::from_iter(self.archive().listing(chain)?.blocks(chain));
+        let objects = self.archive().objects(chain)?;
+        let blocks = Arc::new(Vec::from_iter(parts.iter().map(|part| Block::of(part))));
+        let mut written_bytes = 0;
+        for (block, part) in blocks.iter().zip(parts) {
+            if !present.contains(&block.hash) {
+                objects.put_block(&block.hash, part)?;
+                written_bytes += part.len() as u64;
+            }
+        }
+        objects.sync()?;
+        let path = BackupPath {
+            index: point.index,
+            number: base.path.number + 1,
+            made_at_seconds: origin.made_at_seconds,
+            id: crc32c::crc32c(&point.snapshot.0),
+            ..base.path
+        };
+        let stream_bytes = parts.iter().map(|part| part.len() as u64).sum();
+        let snapshot = Manifest { point, stream_bytes, blocks, files: None, entries_bytes: 0 };
+        let mut manifest = BackupManifest::full(path, origin, snapshot, written_bytes);
+        let own_bytes = manifest.full_bytes - stream_bytes;
+        manifest.increments_bytes = base.increments_bytes + written_bytes + own_bytes;
+        manifest.full_bytes = base.full_bytes;
+        objects.put_manifest(&manifest)?;
+        objects.sync()?;
+        confirm(self.archive(), &[manifest])
     }
 
     fn back_up(&self, index: Index) -> Backup {
@@ -173,7 +231,7 @@ impl<F: Fn() + Send + Sync + 'static> Storage for Hooked<F> {
 }
 
 #[test]
-fn increments_write_what_has_changed_until_they_outweigh_the_full_backup() {
+fn a_chain_of_states_that_share_their_blocks_is_read_and_is_removed_only_whole() {
     let source = Source { constant_parts: 3, ..Source::in_memory() };
     let made: Vec<Backup> = (1..=7).map(|index| source.back_up(index)).collect();
     let parts: Vec<u64> = made.iter().map(|it| it.written_bytes / PART_BYTES).collect();
@@ -183,6 +241,19 @@ fn increments_write_what_has_changed_until_they_outweigh_the_full_backup() {
     assert_eq!(source.archive().remove(&made[6].name).unwrap_err().code, Code::InvalidArgument);
     assert_eq!(source.archive().describe(&made[6].name).unwrap(), made[6]);
     assert_eq!((&*made[6].data, made[6].voters), (&b"tenant"[..], 1));
+}
+
+#[test]
+fn each_state_begins_a_chain_that_needs_no_earlier_one() {
+    let earlier = Source { constant_parts: 3, ..Source::in_memory() };
+    let shared = [1, 2].map(|index| earlier.back_up(index));
+    let source = Source { adds_states: false, ..earlier };
+    let made = [3, 4].map(|index| source.back_up(index));
+    assert!(made.iter().all(|it| it.written_bytes == it.bytes));
+    for backup in [&shared[1], &made[0]] {
+        source.archive().remove(&backup.chain).unwrap();
+    }
+    assert_eq!((source.indexes(), source.damage()), (vec![4], String::new()));
 }
 
 #[test]
@@ -403,6 +474,8 @@ fn a_chain_that_has_lost_a_part_is_not_continued() {
         } else {
             source.storage.remove(&own_block(&first)).unwrap();
         }
+        let baseline = BackupBaseline::read(source.archive(), source.cluster, GROUP, None).unwrap();
+        assert!(baseline.tip(source.formation).is_none());
         let second = source.back_up(1);
         assert!(second.chain != first.chain && second.written_bytes == second.bytes);
         assert_eq!(source.archive().newest(GROUP, None).unwrap(), Some(second));

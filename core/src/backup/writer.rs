@@ -37,15 +37,12 @@ pub(crate) struct BackupWriter {
     /// The newest state when this one began.
     newest: Option<BackupPath>,
     listed_count: usize,
-    /// The backup whose blocks this one shares.
-    base: Option<BackupManifest>,
     /// The names of the blocks that the chain has.
     present: BTreeSet<BlockHash>,
     blocks: Vec<Block>,
     stream_bytes: u64,
     compresses: bool,
-    /// The blocks that it has put: their plain length, and that in the archive.
-    added_bytes: u64,
+    /// The size in the archive of the blocks that it has put.
     written_bytes: u64,
 }
 
@@ -61,12 +58,11 @@ impl BackupWriter {
         proceed: Box<dyn Fn() -> Result<()> + Send>,
     ) -> Result<BackupWriter> {
         let id = crc32c::crc32c(&id.0);
-        let feature_level = point.feature_level();
-        let (chain, base) = baseline.next_chain(origin.formation, feature_level, id)?;
-        let number = base.map_or(1, |base| base.path.number.saturating_add(1));
+        let chain = baseline.next_chain(origin.formation, id);
+        let compresses = point.feature_level() >= FEATURE_LEVEL_COMPRESSION;
         let made_at_seconds = origin.made_at_seconds;
         let index = point.index;
-        let path = BackupPath { chain, index, after: None, number, made_at_seconds, id };
+        let path = BackupPath { chain, index, after: None, number: 1, made_at_seconds, id };
         Ok(BackupWriter {
             present: Archive::new(&*storage).listing(chain)?.blocks(chain).collect(),
             storage,
@@ -78,11 +74,9 @@ impl BackupWriter {
             path,
             newest: baseline.listing().newest_state(),
             listed_count: baseline.listing().object_count(),
-            base: base.cloned(),
             blocks: Vec::new(),
             stream_bytes: 0,
-            compresses: feature_level >= FEATURE_LEVEL_COMPRESSION,
-            added_bytes: 0,
+            compresses,
             written_bytes: 0,
         })
     }
@@ -127,7 +121,6 @@ impl BackupWriter {
         objects.put_block(&block.hash, object)?;
         let name = objects.block_name(&block.hash);
         self.present.insert(name);
-        self.added_bytes += content.len() as u64;
         self.written_bytes += object.len() as u64;
         Ok(())
     }
@@ -143,11 +136,9 @@ impl BackupWriter {
             objects.sync()?;
         }
         // A new chain displaces all others, which may have got a newer state meanwhile.
-        if self.base.is_none() {
-            let newest = archive.listing(chain.group_id)?.newest_state();
-            if newest != self.newest && newest.is_some_and(|newest| newest.chain != chain) {
-                return Ok(None);
-            }
+        let newest = archive.listing(chain.group_id)?.newest_state();
+        if newest != self.newest && newest.is_some_and(|newest| newest.chain != chain) {
+            return Ok(None);
         }
         let snapshot = Manifest {
             point: self.point.clone(),
@@ -157,9 +148,7 @@ impl BackupWriter {
             entries_bytes: 0,
         };
         let origin = self.origin.clone();
-        let base = self.base.as_ref();
-        let mut manifest = BackupManifest::new(self.path, origin, snapshot, self.added_bytes, base);
-        manifest.written_bytes = self.written_bytes;
+        let mut manifest = BackupManifest::full(self.path, origin, snapshot, self.written_bytes);
         manifest.last_entry_crc = self.last_entry_crc;
         objects.put_manifest(&manifest)?;
         objects.sync()?;

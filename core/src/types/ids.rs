@@ -44,7 +44,7 @@ pub const FEATURE_LEVEL_STANDBYS: u32 = 3;
 pub const FEATURE_LEVEL_KEYS: u32 = 2;
 /// The level from which a group's snapshots and backups may have compressed blocks.
 pub const FEATURE_LEVEL_COMPRESSION: u32 = 2;
-/// The level from which a group's backups may hold its entries, and may be encrypted.
+/// The level from which a group's backups may hold its entries.
 pub const FEATURE_LEVEL_INCREMENTS: u32 = 2;
 /// The feature level from which a received snapshot may be stored as files.
 pub const FEATURE_LEVEL_FILES: u32 = 2;

@@ -152,7 +152,6 @@ pub(crate) struct BackupProgress {
     pub(crate) leading_term: Term,
     pub(crate) applied_index: Index,
     pub(crate) snapshot_index: Index,
-    pub(crate) feature_level: u64,
 }
 
 impl PublishedState {
@@ -516,7 +515,6 @@ impl GroupHandle {
             leading_term: status.leading_term,
             applied_index: status.applied_index,
             snapshot_index: status.snapshot_index,
-            feature_level: status.feature_level,
         })
     }
 

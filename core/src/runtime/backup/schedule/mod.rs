@@ -24,7 +24,7 @@ use crate::runtime::calls::inbox::LoopCommand;
 use crate::runtime::snapshots::program_storage::ProgramStorage;
 use crate::runtime::supervisor::{Lane, POLL_INTERVAL, SCHEDULED_JOBS_MAX};
 use crate::security::BackupKey;
-use crate::types::ids::{FEATURE_LEVEL_INCREMENTS, Index};
+use crate::types::ids::Index;
 use crate::types::storage::Storage;
 use increments::{ChainEvent, ChainSummary, OpenChains};
 use job::{JobWork, ScheduledJob, Verifications};
@@ -189,8 +189,8 @@ impl BackupSchedule {
                 running += 1;
                 working[kind as usize] += usize::from(may_work(&kind));
             }
-            if let Some(progress) = progress {
-                let jobs = scheduled.due_jobs(progress);
+            if progress.is_some() {
+                let jobs = scheduled.due_jobs();
                 let jobs = jobs.filter(|(due_ms, kind)| *due_ms <= now_ms && may_work(kind));
                 due.extend(jobs.map(|(due_ms, kind)| (kind, due_ms, *key)));
             }
@@ -349,7 +349,7 @@ impl ScheduledGroup {
     }
 
     /// The jobs that it needs, each with the time from which it is due.
-    fn due_jobs(&self, progress: BackupProgress) -> impl Iterator<Item = (i64, JobKind)> {
+    fn due_jobs(&self) -> impl Iterator<Item = (i64, JobKind)> {
         let timetable = &self.timetable;
         let increment_ms = match (timetable.term(), &self.chains) {
             (None, _) | (_, None) => None,
@@ -358,15 +358,8 @@ impl ScheduledGroup {
             }
             _ => self.entries_due_ms(),
         };
-        // A group that a catalog has just created has yet to reach its level. If that takes too
-        // long, the attempt fails, and says why.
-        let may_encrypt = || {
-            progress.feature_level >= FEATURE_LEVEL_INCREMENTS.into()
-                || self.group.backup_keys().is_empty()
-                || timetable.is_overdue(None)
-        };
         let needs_full = self.summary.needs_full || self.damaged.is_some();
-        let is_full_due = needs_full && self.events.is_empty() && may_encrypt();
+        let is_full_due = needs_full && self.events.is_empty();
         let full_ms = is_full_due.then(|| timetable.full_due_ms());
         let is_resuming = timetable.term().is_some() && !timetable.keeps_track();
         let look_ms = (!is_resuming).then(|| timetable.look_due_ms());

@@ -248,7 +248,7 @@ impl Timetable {
     }
 
     /// An old backup alone proves nothing after a start: the state may just have changed.
-    pub(super) fn is_overdue(&self, now_ms: Option<i64>) -> bool {
+    fn is_overdue(&self, now_ms: Option<i64>) -> bool {
         let watched_ms = self.observed_ms.map_or(0, |(first, last)| now_ms.unwrap_or(last) - first);
         self.age_ms(now_ms).min(watched_ms) > 2 * self.interval_ms + GRACE_MS
     }
