@@ -21,6 +21,7 @@ import libraft
 import pytest
 from conftest import TIMEOUT_S, wait_for
 from libraft.sqlite import Database, gate
+from libraft.sqlite.file import View
 from libraft.testing import ClusterNode
 from libraft.testing.fixtures import ClusterFactory
 from test_sqlite_machine import INSERT, Machine, OpenMachine, as_commands
@@ -68,24 +69,38 @@ for line in sys.stdin:
 COUNT = "SELECT count(*) FROM t"
 
 
-class FirstLevel(io.BytesIO):
-    """The writer of a group that still has a member of 1.0.0-rc.1."""
+class Writer(io.BytesIO):
+    """A writer that keeps the lengths of the files."""
 
     is_comparison = False
-    _feature_level = 1
+
+    def _announce_files(self, lengths: list[int]) -> None:
+        self.lengths = lengths
+
+
+def saved_in_first_format(source: Machine, view: View) -> bytes:
+    """The snapshot as the release candidates have stored it, which any reader can supply."""
+    writer = Writer()
+    source.save_snapshot(view, writer)  # type: ignore[arg-type]
+    source.release_snapshot(view)
+    writer.seek(len(b"LRSQSNP2lrfold\0\1"))
+    snapshot = b"LRSQSNP1" + struct.pack("<QQ", *writer.lengths)
+    for name, length in zip(("database", "database-wal"), writer.lengths, strict=True):
+        writer.seek(struct.calcsize(f"<BH{len(name)}sQ"), os.SEEK_CUR)
+        snapshot += writer.read(length)
+    assert writer.read() == b"\0"
+    return snapshot
 
 
 @pytest.fixture
 def snapshot(open_machine: OpenMachine) -> bytes:
     """Half of its rows are in the WAL, where an old read has kept them."""
-    source, writer = open_machine("source"), FirstLevel()
+    source = open_machine("source")
     source.run(FILL.format(NEW_ROWS // 2))
     with source.read():
         source.run(FILL.format(NEW_ROWS // 2))
         view = source.prepare_snapshot()
-    source.save_snapshot(view, writer)  # type: ignore[arg-type]
-    source.release_snapshot(view)
-    return writer.getvalue()
+    return saved_in_first_format(source, view)
 
 
 @pytest.fixture
@@ -121,12 +136,13 @@ def shell(path: Path) -> Iterator[Callable[[str], str]]:
         yield ask
 
 
-def test_a_group_at_the_first_feature_level_gets_the_snapshot_that_rc1_reads(
-    snapshot: bytes,
+def test_a_snapshot_of_the_first_format_is_restored_with_its_wal(
+    machine: Machine, snapshot: bytes
 ) -> None:
     magic, file_bytes, wal_bytes = struct.unpack_from("<8sQQ", snapshot)
     assert (magic, len(snapshot)) == (b"LRSQSNP1", 24 + file_bytes + wal_bytes)
     assert snapshot[24:].startswith(b"SQLite format 3") and wal_bytes > 0
+    restore(machine, snapshot)
 
 
 def test_a_new_group_saves_a_folder_with_the_files_as_they_are(
@@ -341,12 +357,10 @@ def test_a_database_closes_after_it_could_not_open_the_new_file(
 def test_a_member_that_has_run_commands_takes_a_snapshot_with_an_index_of_dates(
     open_machine: OpenMachine, machine: Machine
 ) -> None:
-    source, writer = open_machine("source"), FirstLevel()
+    source = open_machine("source")
     source.has_effects = True
     source.run(FILL.format(NEW_ROWS))
     source.run("CREATE INDEX by_day ON t(date(at))")
-    view = source.prepare_snapshot()
-    source.save_snapshot(view, writer)  # type: ignore[arg-type]
-    source.release_snapshot(view)
+    snapshot = saved_in_first_format(source, source.prepare_snapshot())
     with contextlib.closing(sqlite3.connect(machine.path)):  # so that the snapshot is copied
-        assert not restore(machine, writer.getvalue())
+        assert not restore(machine, snapshot)

@@ -20,21 +20,11 @@ pub(crate) struct Cancellable<S> {
     /// A read has failed, possibly after it consumed data. Later reads fail too, or they would
     /// skip that data.
     failure: Option<(io::ErrorKind, String)>,
-    feature_level: Option<u64>,
 }
 
 impl<S> Cancellable<S> {
     pub(crate) fn new(stream: S, cancellation: &Cancellation) -> Cancellable<S> {
-        Cancellable {
-            stream,
-            cancellation: cancellation.clone(),
-            failure: None,
-            feature_level: None,
-        }
-    }
-
-    pub(crate) fn with_feature_level(self, feature_level: Option<u64>) -> Cancellable<S> {
-        Cancellable { feature_level, ..self }
+        Cancellable { stream, cancellation: cancellation.clone(), failure: None }
     }
 
     fn stream(&mut self) -> io::Result<&mut S> {
@@ -86,10 +76,6 @@ impl SnapshotWriter for Cancellable<Box<dyn SnapshotWriter>> {
 
     fn announce_files(&mut self, lengths: &[u64]) -> io::Result<()> {
         self.stream()?.announce_files(lengths)
-    }
-
-    fn feature_level(&self) -> Option<u64> {
-        self.feature_level.or_else(|| self.stream.feature_level())
     }
 }
 

@@ -103,10 +103,6 @@ class SnapshotWriter(_Stream):
         """
         return self._native.is_comparison()
 
-    @property
-    def _feature_level(self) -> int:
-        return self._native.feature_level()
-
     def _announce_files(self, lengths: list[int]) -> None:
         self._native.announce_files(lengths)
 

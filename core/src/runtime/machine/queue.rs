@@ -120,8 +120,7 @@ impl SnapshotSaver for Prepared {
             }
         })
         .cancelled_by(cancellation);
-        let level = self.queue.group.upgrade().map(|group| group.status().feature_level);
-        let writer = Box::new(Cancellable::new(writer, cancellation).with_feature_level(level));
+        let writer = Box::new(Cancellable::new(writer, cancellation));
         if let Some(saver) = own.lock().saver.as_mut()
             && !cancellation.is_cancelled()
         {
@@ -170,7 +169,6 @@ pub(in crate::runtime) struct MachineQueue {
     is_evaluating: AtomicBool,
     pub(in crate::runtime) restores_asynchronously: bool,
     pub(in crate::runtime) pool: ThreadPool,
-    group: Weak<GroupHandle>,
     state_id: StateId,
     /// The program has a request that it has not answered.
     has_open_request: AtomicBool,
@@ -271,7 +269,6 @@ impl MachineQueue {
         MachineQueue {
             key,
             group_id,
-            group: Arc::downgrade(group),
             state_id: StateId { group_id, owner },
             has_open_request: AtomicBool::new(false),
             kind: machine.kind,

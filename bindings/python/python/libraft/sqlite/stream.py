@@ -9,8 +9,7 @@ from libraft.snapshot import SnapshotReader, SnapshotWriter
 
 # A folder follows, whose files the receiver writes only once.
 _MAGIC = b"LRSQSNP2"
-_FEATURE_LEVEL = 2
-# The format of 1.0.0-rc.1: the lengths of both files follow, and then their contents.
+# Only read: the lengths of both files follow, and then their contents.
 _FIRST_MAGIC = b"LRSQSNP1"
 _LENGTHS = struct.Struct("<QQ")
 _FILE, _WAL = "database", "database-wal"
@@ -29,10 +28,6 @@ def write(writer: SnapshotWriter, file: Source, wal: Source) -> None:
     `write_folder` would need a copy of the files: they grow meanwhile, and closing its descriptor
     would release SQLite's locks.
     """
-    if writer._feature_level < _FEATURE_LEVEL:
-        _send(_FIRST_MAGIC + _LENGTHS.pack(file.size_bytes, wal.size_bytes), file, writer)
-        _send(b"", wal, writer)
-        return
     writer._announce_files([file.size_bytes, wal.size_bytes])
     writer.write(_MAGIC + b"lrfold\0\1")
     for name, source in ((_FILE, file), (_WAL, wal)):
