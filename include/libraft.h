@@ -838,7 +838,7 @@ typedef struct libraft_completion {
   struct libraft_call *call;
   // The index of the proposed entry, or that of libraft_group_read_index.
   uint64_t index;
-  // The term of the proposed entry. Both are 0 if a node of 1.0.0-rc.1 has answered a client.
+  // The term of the proposed entry.
   uint64_t term;
   // What `apply` has set as the result of the proposed entry, or `query` as its answer. No
   // NUL follows it.

@@ -79,7 +79,7 @@ def test_a_member_that_has_vacuumed_equals_one_that_has_not(open_machine: OpenMa
     small, large = thinned(open_machine("small")), thinned(open_machine("large"))
     small.send(VACUUM)
     with contextlib.suppress(libraft.UsageError):
-        large.send(b"what 1.0.0-rc.1 takes a vacuum for")
+        large.send(b"neither a command nor a vacuum")
     assert size_bytes(small.path) < MIB < 8 * MIB < size_bytes(large.path)
     assert state(small) == state(large)
     for sql in ("INSERT INTO plain VALUES (0) RETURNING rowid", "SELECT * FROM f('word')", INSERT):

@@ -123,7 +123,7 @@ impl Command {
                 _ => true,
             };
         let message = "a put with a TTL, a reverse read in a transaction and `operations_max` work \
-                       only once all members of the store are upgraded from 1.0.0-rc.1";
+                       only once all members of the store have run a libraft later than 1.0.0-rc.1";
         is_known.then_some(self).ok_or_else(|| Error::rejected(Code::Unsupported, message))
     }
 

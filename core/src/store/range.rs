@@ -131,7 +131,7 @@ pub struct Query {
     pub reverse: bool,
 }
 
-/// A query without `reverse` has the bytes that 1.0.0-rc.1 knows, and that refuses any other.
+/// `local` and `reverse` share one field, because logs hold queries with these bytes.
 #[derive(Serialize, Deserialize)]
 struct EncodedQuery {
     range: KeyRange,

@@ -161,8 +161,8 @@ pub struct LeaseInfo {
     pub keys: Vec<Bytes>,
 }
 
-/// 1.0.0-rc.1 lacks this limit. It stands last wherever it is encoded, and is left out unless it
-/// was changed.
+/// This limit stands last wherever it is encoded, and is left out unless it was changed. Stored
+/// data and the messages of 1.0.0-rc.2 have that form.
 pub(super) mod operations_max {
     use serde::{Deserialize, Deserializer};
 

@@ -204,7 +204,7 @@ impl Txn {
         check_count("operations in one branch", self.then.len().max(self.otherwise.len()), max)
     }
 
-    /// Whether 1.0.0-rc.1 can read it.
+    /// Whether a store at machine version 0 accepts it.
     pub(super) fn is_of_first_version(&self) -> bool {
         !self.then.iter().chain(&self.otherwise).any(|operation| {
             matches!(

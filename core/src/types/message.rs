@@ -191,7 +191,7 @@ pub enum PeerMessage {
         answer_wanted: bool,
         /// The `machine_version` with which the sender began to form the group.
         machine_version: u64,
-        /// Its feature level at that time. It is 0 from 1.0.0-rc.1, which sends none.
+        /// Its feature level at that time. It is 0 if 1.0.0-rc.1 began it, which stored none.
         feature_level: u32,
         /// Unknown if the feature level is 0.
         kind: MemberKind,

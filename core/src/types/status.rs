@@ -167,7 +167,7 @@ pub struct GroupStatus {
     pub has_predecessor: bool,
     /// The term in which this member leads, once its state machine has applied the entries of all
     /// earlier terms. Otherwise 0. Events announce its start and its stop.
-    // Nodes of 1.0.0-rc.1 could not decode a longer status.
+    // The status of 1.0.0-rc.2 lacks this field on the wire.
     #[serde(skip)]
     pub leading_term: Term,
 }

@@ -29,7 +29,7 @@ pub struct libraft_completion {
     pub call: *mut libraft_call,
     /// The index of the proposed entry, or that of libraft_group_read_index.
     pub index: u64,
-    /// The term of the proposed entry. Both are 0 if a node of 1.0.0-rc.1 has answered a client.
+    /// The term of the proposed entry.
     pub term: u64,
     /// What `apply` has set as the result of the proposed entry, or `query` as its answer. No
     /// NUL follows it.

@@ -141,7 +141,7 @@ struct StoredIncarnation {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FounderVersions {
     pub machine_version: u64,
-    /// 0 for 1.0.0-rc.1, which does not say.
+    /// 0 in what 1.0.0-rc.1 has stored.
     pub feature_level: u32,
     pub is_witness: bool,
 }

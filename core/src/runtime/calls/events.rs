@@ -25,7 +25,7 @@ impl EventDispatcher {
 
     /// Adds an event to the history. Returns it for the group's listener, if that has room for it.
     pub(crate) fn record(&self, group: &Arc<GroupHandle>, event: GroupEvent) -> Option<Invocation> {
-        // The history has the change of role, and `raftctl` of 1.0.0-rc.1 must be able to read it.
+        // The history already has the change of role.
         if !event.is_paired() {
             self.history.add(self.system.unix_seconds(), group.options.group_id, event.clone());
         }

@@ -13,7 +13,7 @@ from libraft.records import Code, Outcome
 KEY_BYTES_MAX = 1024
 NO_FORMATION = bytes(16)
 NO_SCHEMA = bytes(8)
-# The entry of a vacuum. 1.0.0-rc.1 ignores it, because it is shorter than a header.
+# The entry of a vacuum. It is shorter than a header, so no command can be taken for it.
 VACUUM = b"LRSQ vacuum"
 # The query that a `Basis` answers.
 BASIS_QUERY = b"LRSQ basis"

@@ -1,6 +1,6 @@
 """Makes a compact copy of the database that no command can tell from the original.
 
-So it does not matter if only some members use theirs: one may lack the space, or run 1.0.0-rc.1.
+So it does not matter if only some members use theirs: one may lack the space.
 A plain VACUUM would not do, because it renumbers the rows of a table that has no index.
 """
 
