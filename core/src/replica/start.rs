@@ -291,7 +291,7 @@ impl<C> Starter<'_, C> {
         )?;
         cx.meta.enter_successor();
         cx.meta.raft_id = raft_id;
-        cx.meta.has_foreign_state = !cx.is_witness();
+        cx.meta.has_foreign_state = !machine.is_absent();
         machine.on_log_replaced(first, Some(cx.sync_meta()));
         log.reset(index, term);
         snapshots.on_log_replaced(cx, index);

@@ -299,7 +299,7 @@ impl<C> Replica<C> {
 
     /// Hands committed entries to the state machine, as many as it can take.
     fn feed_machine(&mut self) {
-        if self.cx.is_witness() {
+        if self.machine.is_absent() {
             self.members.trim_history(self.machine.applied());
             return self.calls.complete_reads(&mut self.cx, self.machine.applied());
         }

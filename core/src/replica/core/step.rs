@@ -703,7 +703,7 @@ impl<C> Replica<C> {
             StateWanted { index } => {
                 let lacks_state =
                     self.diagnosis().impairment().is_some_and(Impairment::lacks_state);
-                let has_state = !lacks_state && !self.cx.is_witness();
+                let has_state = !lacks_state && !self.machine.is_absent();
                 let is_stuck = self.diagnosis().machine_stuck_since().is_some();
                 self.with_snapshots(|it| it.on_state_wanted(from, index, has_state, is_stuck));
             }
@@ -829,7 +829,7 @@ impl<C> Replica<C> {
         term: Term,
         snapshot: SnapshotMeta,
     ) -> Result<()> {
-        if self.cx.is_witness() {
+        if self.machine.is_absent() {
             return Ok(());
         }
         if self.awaits_successor() {

@@ -27,7 +27,7 @@ impl<C> Diagnosis<'_, C> {
         let grace_ticks = if leads { clock.elections(1) } else { clock.elections(1) / 2 };
         let lasts = |since: Tick| clock.since(since) >= grace_ticks;
         let is_unfit = self.health.leader_transfer.is_stopping()
-            || self.cx.is_witness()
+            || self.machine.is_absent()
             || self.is_out_of_service()
             || self.class_difference().is_some()
             // A transfer would keep the rejection of its batch out of the log.

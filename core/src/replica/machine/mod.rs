@@ -102,11 +102,10 @@ impl MachineTracker {
 
     /// Lets an absent state machine pass over the log up to `index`. Returns whether it is absent.
     fn pass_over(&mut self, index: Index) -> bool {
-        let is_absent = matches!(self.status, MachineStatus::Absent);
-        if is_absent {
+        if self.is_absent() {
             self.queue = ApplyQueue::new(index, index);
         }
-        is_absent
+        self.is_absent()
     }
 
     /// The replica starts from a log that is committed up to `commit` and ends at `last_index`.
@@ -137,6 +136,11 @@ impl MachineTracker {
     pub fn begin_group(&mut self, index: Index) {
         self.queue = ApplyQueue::new(index, index);
         self.on_synced(index);
+    }
+
+    /// Whether the replica has no state machine.
+    pub fn is_absent(&self) -> bool {
+        matches!(self.status, MachineStatus::Absent)
     }
 
     pub fn is_open(&self) -> bool {

@@ -182,7 +182,7 @@ impl MachineTracker {
         failed_entry: Option<Index>,
     ) -> Result<()> {
         // Up to the repaired index, it was noticed before the last start.
-        if since <= cx.meta.repaired_index || cx.is_witness() {
+        if since <= cx.meta.repaired_index || self.is_absent() {
             return Ok(());
         }
         let Some(index) = next.first_new_skip(before) else { return Ok(()) };

@@ -75,7 +75,7 @@ impl<C> SnapshotHandler<'_, C> {
     /// The snapshot for a member must contain the newest membership: raft-rs refuses one that does
     /// not name the recipient.
     fn want_for_member(&mut self, index: Index) {
-        if !self.cx.is_witness() {
+        if !self.machine.is_absent() {
             self.snapshots.want(Some(index.max(self.members.changed_at())));
         }
     }
