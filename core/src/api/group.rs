@@ -478,7 +478,7 @@ impl Group {
     /// already, the first event is [`GroupEvent::LeaderStart`].
     pub fn events(&self) -> Result<Events> {
         self.node.check_process()?;
-        Ok(Events(self.handle.subscriptions.subscribe()))
+        Ok(Events(self.handle.events.subscriptions.subscribe()))
     }
 
     /// For bindings: replaces the listener for the group's events. It is called on the completion
@@ -488,10 +488,11 @@ impl Group {
     #[doc(hidden)]
     pub fn set_listener(&self, listener: Option<Box<dyn FnMut(GroupEvent) + Send>>) -> Result<()> {
         self.node.check_process()?;
-        self.handle.set_listener(listener);
+        self.handle.events.set_listener(listener);
         let handle = self.handle.clone();
         // If that thread is ending, the group has stopped.
-        drop(self.node.completions().try_run(Box::new(move || handle.repeat_leader_start())));
+        let repeat = move || handle.events.repeat_leader_start();
+        drop(self.node.completions().try_run(Box::new(repeat)));
         Ok(())
     }
 

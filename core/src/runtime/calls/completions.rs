@@ -189,7 +189,7 @@ impl Invocation {
                 }
                 delivery.deliver();
             }
-            Invocation::GroupEvent(group, group_event) => group.notify_listener(group_event),
+            Invocation::GroupEvent(group, group_event) => group.events.deliver(group_event),
             Invocation::Run(body) => body(),
         }
     }

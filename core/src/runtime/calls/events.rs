@@ -29,7 +29,7 @@ impl EventDispatcher {
         if !event.is_paired() {
             self.history.add(self.system.unix_seconds(), group.options.group_id, event.clone());
         }
-        group.admits_event(&event).then(|| Invocation::GroupEvent(group.clone(), event))
+        group.events.admits(&event).then(|| Invocation::GroupEvent(group.clone(), event))
     }
 
     /// Records an event, and queues it for the group's listener on the completion thread.

@@ -1,6 +1,5 @@
 //! The state that a group's handles share with the event loop: limits, status and event listener.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -8,9 +7,9 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
 use super::generated_keys::GeneratedKeys;
+use super::group_events::GroupEvents;
 use super::remote_writes::RemoteWrites;
 use super::saving_state::OldStateSave;
-use super::subscriptions::Subscriptions;
 use super::waiting_queries::{WaiterKey, WaitingQueries};
 use super::{DoneCallback, GroupKey};
 use crate::diagnostics::counters::GroupMetrics;
@@ -25,15 +24,11 @@ use crate::runtime::system::System;
 use crate::security::BackupKey;
 use crate::types::charter::{Charter, Generation, generation_of};
 use crate::types::error::{Code, Error, Outcome, Result};
-use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::problem::{ObservedProblems, Problem, ProblemKind};
 use crate::types::query::QueryPosition;
 use crate::types::status::{GroupStatus, Member, Role};
-
-/// How many events may wait for a group's listener.
-const EVENTS_MAX: usize = 1024;
 
 /// As many calls may wait for room as may be pending, but at least this many.
 const ROOM_WAITERS_MIN: u64 = 1024;
@@ -44,8 +39,6 @@ const QUERY_SHARE_DIVISOR: u64 = 4;
 
 /// A query that takes longer is a problem of its replica, so that clients leave it.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(2);
-
-type EventListener = Box<dyn FnMut(GroupEvent) + Send>;
 
 pub(crate) struct GroupHandle {
     pub(crate) key: GroupKey,
@@ -79,12 +72,7 @@ pub(crate) struct GroupHandle {
     published: Mutex<PublishedState>,
     /// Dates the problems. `None` until the group is on a node.
     system: Option<Arc<dyn System>>,
-    listener: Mutex<ListenerPlace>,
-    pub(crate) subscriptions: Subscriptions,
-    /// How many events are queued for the listener.
-    group_events: AtomicUsize,
-    /// Whether the last `LeaderStart` was queued.
-    has_admitted_start: AtomicBool,
+    pub(crate) events: GroupEvents,
     end: Mutex<GroupEnd>,
     moved_at: Mutex<Option<Instant>>,
     pub(crate) metrics: Arc<GroupMetrics>,
@@ -96,18 +84,6 @@ pub(crate) struct GroupHandle {
 struct GroupEnd {
     gone: bool,
     waiting: Vec<DoneCallback>,
-}
-
-#[derive(Default)]
-struct ListenerPlace {
-    listener: Option<EventListener>,
-    /// The group has stopped, and the listener has received its last event. Any new listener is
-    /// dropped immediately.
-    over: bool,
-    /// Counts the calls of `set_listener`: a listener may replace itself while it is being called.
-    version: u64,
-    /// This listener has got a `LeaderStart`, and not yet its `LeaderStop`.
-    has_start: bool,
 }
 
 /// The replica's state as last published by the event loop.
@@ -213,6 +189,7 @@ impl GroupHandle {
             backup_keys: Mutex::new(
                 BackupKey::parse_list(&options.backup_key).unwrap_or_default().into(),
             ),
+            events: GroupEvents::new(options.group_id),
             is_joining: AtomicBool::new(!options.join.is_empty()),
             options: Arc::new(options),
             charter: None,
@@ -233,10 +210,6 @@ impl GroupHandle {
             query_begun_at: Mutex::default(),
             published: Mutex::new(published),
             system: None,
-            listener: Mutex::default(),
-            subscriptions: Subscriptions::default(),
-            group_events: AtomicUsize::new(0),
-            has_admitted_start: AtomicBool::new(false),
             end: Mutex::default(),
             moved_at: Mutex::default(),
             metrics: Arc::default(),
@@ -737,84 +710,6 @@ impl GroupHandle {
         std::mem::take(&mut end.waiting)
     }
 
-    pub(crate) fn set_listener(&self, listener: Option<EventListener>) {
-        let mut place = self.listener.lock();
-        let dropped = if place.over {
-            listener
-        } else {
-            place.version += 1;
-            place.has_start = false;
-            std::mem::replace(&mut place.listener, listener)
-        };
-        // Release the lock first: dropping a listener runs the program's code, which may call this
-        // group.
-        drop(place);
-        drop(dropped);
-    }
-
-    /// Drops the listener; later ones are dropped as soon as they are set. The drop signals to the
-    /// program that no more events will come.
-    pub(crate) fn end_listening(&self) {
-        self.subscriptions.end();
-        let mut place = self.listener.lock();
-        place.over = true;
-        place.version += 1;
-        let last = place.listener.take();
-        drop(place);
-        drop(last);
-    }
-
-    /// Counts one more event for the listener, if the limit allows. A listener that blocks misses
-    /// later events, but never the stop of a start; the status is always current.
-    pub(crate) fn admits_event(&self, event: &GroupEvent) -> bool {
-        let mut is_admitted = self.group_events.fetch_add(1, Ordering::Relaxed) < EVENTS_MAX;
-        let has_start = &self.has_admitted_start;
-        match event {
-            GroupEvent::LeaderStart { .. } => has_start.store(is_admitted, Ordering::Relaxed),
-            GroupEvent::LeaderStop { .. } => is_admitted = has_start.load(Ordering::Relaxed),
-            _ => {}
-        }
-        if !is_admitted {
-            self.group_events.fetch_sub(1, Ordering::Relaxed);
-        }
-        is_admitted
-    }
-
-    /// Delivers an event that was admitted, on the completion thread.
-    pub(crate) fn notify_listener(&self, group_event: GroupEvent) {
-        self.group_events.fetch_sub(1, Ordering::Relaxed);
-        self.subscriptions.publish(&group_event);
-        self.call_listener(group_event);
-    }
-
-    /// Tells a new listener that this member leads already, on the completion thread.
-    pub(crate) fn repeat_leader_start(&self) {
-        if let Some(start) = self.subscriptions.leader_start() {
-            self.call_listener(start);
-        }
-    }
-
-    /// The lock is not held during the call, because the listener may replace itself.
-    fn call_listener(&self, group_event: GroupEvent) {
-        let mut place = self.listener.lock();
-        // A new listener may meet a start twice, or a stop before the start is repeated for it.
-        let is_start = matches!(group_event, GroupEvent::LeaderStart { .. });
-        if group_event.is_paired() && std::mem::replace(&mut place.has_start, is_start) == is_start
-        {
-            return;
-        }
-        let version = place.version;
-        let Some(mut listener) = place.listener.take() else { return };
-        drop(place);
-        if catch_unwind(AssertUnwindSafe(|| listener(group_event))).is_err() {
-            tracing::error!(group = self.options.group_id, "an event listener panicked");
-        }
-        let mut place = self.listener.lock();
-        if place.version == version {
-            place.listener = Some(listener);
-        }
-    }
-
     fn note_problems(&self, published: &mut PublishedState) {
         let problems = published.find_problems();
         published
@@ -834,8 +729,6 @@ pub(crate) fn ticks(milliseconds: u64, tick_ms: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
 
     #[test]
@@ -881,24 +774,6 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_that_comes_after_the_end_is_dropped_at_once() {
-        let group = GroupHandle::new(1, GroupOptions::default(), 100);
-        let listener = || {
-            let token = Arc::new(());
-            let held = Arc::downgrade(&token);
-            (Box::new(move |_| drop(token.clone())), held)
-        };
-        let (first, held_by_first) = listener();
-        group.set_listener(Some(first));
-        assert_eq!(held_by_first.strong_count(), 1);
-        group.end_listening();
-        assert_eq!(held_by_first.strong_count(), 0);
-        let (late, held_by_late) = listener();
-        group.set_listener(Some(late));
-        assert_eq!(held_by_late.strong_count(), 0);
-    }
-
-    #[test]
     fn a_group_that_was_removed_serves_again_once_its_replica_is_back() {
         let group = GroupHandle::new(1, GroupOptions::default(), 100);
         let failure = Some(Error::rejected(Code::Removed, "removed"));
@@ -907,35 +782,5 @@ mod tests {
         group.publish(GroupStatus { role: Role::Learner, ..GroupStatus::default() });
         group.check_in_service().expect("it is back");
         assert!(group.status().failure.is_none());
-    }
-
-    #[test]
-    fn a_listener_that_does_not_listen_costs_no_more_than_its_limit() {
-        let group = GroupHandle::new(1, GroupOptions::default(), 100);
-        for _ in 0..EVENTS_MAX {
-            assert!(group.admits_event(&GroupEvent::Warning));
-        }
-        for _ in 0..EVENTS_MAX {
-            assert!(!group.admits_event(&GroupEvent::Warning));
-        }
-        group.notify_listener(GroupEvent::Failed);
-        assert!(
-            group.admits_event(&GroupEvent::Warning),
-            "there is room again for each event that was told"
-        );
-        assert!(!group.admits_event(&GroupEvent::Warning));
-    }
-
-    #[test]
-    fn a_listener_that_lags_gets_a_stop_if_and_only_if_it_has_got_the_start() {
-        let group = GroupHandle::new(1, GroupOptions::default(), 100);
-        assert!(group.admits_event(&GroupEvent::LeaderStart { term: 2 }));
-        while group.admits_event(&GroupEvent::Warning) {}
-        assert!(group.admits_event(&GroupEvent::LeaderStop { term: 2 }));
-        assert!(!group.admits_event(&GroupEvent::LeaderStart { term: 3 }));
-        for _ in 0..EVENTS_MAX {
-            group.notify_listener(GroupEvent::Warning);
-        }
-        assert!(!group.admits_event(&GroupEvent::LeaderStop { term: 3 }));
     }
 }

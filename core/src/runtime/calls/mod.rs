@@ -6,6 +6,7 @@ pub(crate) mod backup_call;
 pub(crate) mod completions;
 pub(crate) mod events;
 pub(crate) mod generated_keys;
+mod group_events;
 pub(crate) mod group_handle;
 pub(crate) mod history;
 pub(crate) mod inbox;

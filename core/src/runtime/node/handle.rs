@@ -815,7 +815,7 @@ impl NodeHandle {
 /// Puts a group out of service, and invokes the callbacks waiting for its end on this thread.
 fn end_group(group: &GroupHandle, error: Error) {
     group.put_out_of_service(error);
-    group.subscriptions.end();
+    group.events.subscriptions.end();
     for done in group.set_ended() {
         Invocation::Run(Box::new(move || done(Ok(())))).call();
     }

@@ -324,7 +324,7 @@ impl Groups {
     /// program's code. Then calls `dropped`, and notifies the callers of `stop`.
     pub fn close_machine(&mut self, hosted: &HostedGroup, dropped: impl FnOnce() + Send + 'static) {
         let group = hosted.group.clone();
-        let end_listening = Box::new(move || group.end_listening());
+        let end_listening = Box::new(move || group.events.end());
         self.deliveries.push(Invocation::Run(end_listening));
         // Completions must precede the end of `stop`, so queue them before the state machine can be
         // dropped.
