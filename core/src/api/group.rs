@@ -257,14 +257,14 @@ impl Group {
     pub fn wait_for_room(&self, timeout: Duration) -> Pending<'_, Completion> {
         let waiting = Pending::timed(move |limits, callback| {
             self.check_in_service()?;
-            let wanted = self.handle.reserve_waiter()?;
+            let wanted = self.handle.pending.reserve_waiter()?;
             let handle = self.handle.clone();
-            let callback = callback.after(move || handle.release_waiter());
+            let callback = callback.after(move || handle.pending.release_waiter());
             let completion = Call::Waiting { callback };
             let timeout_ticks = self.ticks(limits.timeout);
             let event = ReplicaEvent::WaitForRoom { completion, timeout_ticks, wanted };
             let command = LoopCommand::Event { key: self.handle.key, event };
-            self.node.command(command).inspect_err(|_| self.handle.release_waiter())
+            self.node.command(command).inspect_err(|_| self.handle.pending.release_waiter())
         });
         waiting.completing_on(self.timers()).without_effect().timeout(timeout)
     }
@@ -611,7 +611,7 @@ impl Group {
             once(data),
             once(call),
         );
-        accepted.inspect_err(|_| self.handle.release(1, data.len()))
+        accepted.inspect_err(|_| self.handle.pending.release(1, data.len()))
     }
 
     fn submit_batch<'a>(
@@ -641,7 +641,7 @@ impl Group {
             entries,
             calls,
         );
-        accepted.inspect_err(|_| self.handle.release(count, bytes))
+        accepted.inspect_err(|_| self.handle.pending.release(count, bytes))
     }
 
     fn submit_read(&self, timeout: Option<Duration>, callback: Callback) -> Result<()> {
@@ -674,7 +674,7 @@ impl Group {
     /// Sends a command that carries a call, for which room was reserved. If the event loop does not
     /// take it, the room is released.
     fn command(&self, command: LoopCommand) -> Result<()> {
-        self.node.command(command).inspect_err(|_| self.handle.release(1, 0))
+        self.node.command(command).inspect_err(|_| self.handle.pending.release(1, 0))
     }
 
     /// Damages the node's memory so that the next entry of this group leaves a gap in the log.

@@ -124,6 +124,6 @@ impl MemberCall {
 
 impl Drop for PausedCall<'_> {
     fn drop(&mut self) {
-        self.0.handle.release(1, self.1);
+        self.0.handle.pending.release(1, self.1);
     }
 }

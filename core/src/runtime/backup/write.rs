@@ -56,9 +56,9 @@ impl Backups {
         let completion = Call::One { callback, bytes: 0 };
         let event =
             ReplicaEvent::ReadIndex { completion, timeout_ticks: group.proposal_timeout_ticks };
-        group.reserve_continuation();
+        group.pending.reserve_continuation();
         if self.inbox.command(LoopCommand::Event { key: group.key, event }).is_err() {
-            group.release(1, 0);
+            group.pending.release(1, 0);
         }
     }
 

@@ -224,7 +224,7 @@ impl BackupCall {
         let archive = self.archive.take();
         let tell = move || {
             drop(archive);
-            group.release(1, 0);
+            group.pending.release(1, 0);
             done(result);
         };
         self.completions.push_all(&mut vec![Invocation::Run(Box::new(tell))]);

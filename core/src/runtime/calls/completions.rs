@@ -185,7 +185,7 @@ impl Invocation {
                 if let Some(group) = group {
                     delivery.count(&group.metrics);
                     let (count, bytes) = delivery.pending();
-                    group.release(count, bytes);
+                    group.pending.release(count, bytes);
                 }
                 delivery.deliver();
             }

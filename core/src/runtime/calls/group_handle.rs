@@ -1,13 +1,15 @@
-//! The state that a group's handles share with the event loop: limits, status and event listener.
+//! The state that a group's handles share with the event loop: the replica's published status,
+//! and the parts that count its calls and pass on its events.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
 use super::generated_keys::GeneratedKeys;
 use super::group_events::GroupEvents;
+use super::pending_calls::PendingCalls;
 use super::remote_writes::RemoteWrites;
 use super::saving_state::OldStateSave;
 use super::waiting_queries::{WaiterKey, WaitingQueries};
@@ -18,8 +20,8 @@ use crate::machine::standing::ClassFit;
 use crate::machine::{Alarm, CallIdentity, MachineKind, ThreadPool};
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::replica::{FORMATION_INDEX, HealthCondition, StatusIndexes, WantedRoom};
-use crate::runtime::memory::{MemoryAccount, MemoryBudget, MemoryRefusal, PendingBytes};
+use crate::replica::{FORMATION_INDEX, HealthCondition, StatusIndexes};
+use crate::runtime::memory::{MemoryBudget, PendingBytes};
 use crate::runtime::system::System;
 use crate::security::BackupKey;
 use crate::types::charter::{Charter, Generation, generation_of};
@@ -29,13 +31,6 @@ use crate::types::message::PeerIdentity;
 use crate::types::problem::{ObservedProblems, Problem, ProblemKind};
 use crate::types::query::QueryPosition;
 use crate::types::status::{GroupStatus, Member, Role};
-
-/// As many calls may wait for room as may be pending, but at least this many.
-const ROOM_WAITERS_MIN: u64 = 1024;
-
-/// The limits on pending calls are this many times those on queries. The rest stays for proposals.
-/// The queries that wait for a change have a share of that size too, so all can run when it comes.
-const QUERY_SHARE_DIVISOR: u64 = 4;
 
 /// A query that takes longer is a problem of its replica, so that clients leave it.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(2);
@@ -56,15 +51,7 @@ pub(crate) struct GroupHandle {
     out_of_service: AtomicBool,
     /// The node asks to be added, and has not been a member since the group started on it.
     pub(crate) is_joining: AtomicBool,
-    pending_count: AtomicUsize,
-    pending_bytes: Arc<PendingBytes>,
-    /// The part of both that queries take.
-    query_count: AtomicUsize,
-    query_bytes: AtomicUsize,
-    /// The size of the last call that was refused because the limits were reached.
-    refused_count: AtomicUsize,
-    refused_bytes: AtomicUsize,
-    room_waiters: AtomicUsize,
+    pub(crate) pending: PendingCalls,
     pub(crate) remote_writes: RemoteWrites,
     pub(crate) generated_keys: Arc<GeneratedKeys>,
     /// Since when the state machine has had as many unanswered queries as it may have.
@@ -182,6 +169,7 @@ impl GroupHandle {
         let status = GroupStatus { group_id: options.group_id, ..GroupStatus::default() };
         let published = PublishedState { status, ..PublishedState::default() };
         let unlimited = Arc::new(MemoryBudget::new(u64::MAX, Arc::new(drop)));
+        let pending_bytes = PendingBytes::new(key, ThreadPool::Common, unlimited);
         GroupHandle {
             key,
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
@@ -190,6 +178,7 @@ impl GroupHandle {
                 BackupKey::parse_list(&options.backup_key).unwrap_or_default().into(),
             ),
             events: GroupEvents::new(options.group_id),
+            pending: PendingCalls::new(&options, pending_bytes),
             is_joining: AtomicBool::new(!options.join.is_empty()),
             options: Arc::new(options),
             charter: None,
@@ -198,13 +187,6 @@ impl GroupHandle {
             alarm: Alarm::new(),
             call_identity: None,
             out_of_service: AtomicBool::new(false),
-            pending_count: AtomicUsize::new(0),
-            pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),
-            query_count: AtomicUsize::new(0),
-            query_bytes: AtomicUsize::new(0),
-            refused_count: AtomicUsize::new(0),
-            refused_bytes: AtomicUsize::new(0),
-            room_waiters: AtomicUsize::new(0),
             remote_writes: RemoteWrites::default(),
             generated_keys: Arc::default(),
             query_begun_at: Mutex::default(),
@@ -224,8 +206,9 @@ impl GroupHandle {
         threads: ThreadPool,
         charter: Option<Arc<Charter>>,
     ) -> GroupHandle {
-        let pending_bytes = PendingBytes::new(self.key, threads, budget).into();
-        let group = GroupHandle { pending_bytes, charter, system: Some(system), ..self };
+        let pending =
+            PendingCalls::new(&self.options, PendingBytes::new(self.key, threads, budget));
+        let group = GroupHandle { pending, charter, system: Some(system), ..self };
         group.note_problems(&mut group.published());
         group
     }
@@ -276,65 +259,18 @@ impl GroupHandle {
         }
     }
 
-    /// Counts `count` calls with a total of `bytes` against the group's limits, or refuses them
-    /// with `Busy`, or with `TooLarge` if they can never fit.
+    /// See [`PendingCalls::reserve`].
     pub(crate) fn reserve(&self, count: usize, bytes: usize) -> Result<()> {
-        let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
-        let options = &self.options;
-        let can_progress = || self.published().condition.as_ref().is_some_and(|it| it.can_progress);
-        let added = if counted as u64 <= options.pending_count_max {
-            self.pending_bytes.add(bytes as u64, options.pending_bytes_max, can_progress)
-        } else {
-            Err(MemoryRefusal::Limit)
-        };
-        let Err(refusal) = added else { return Ok(()) };
-        self.pending_count.fetch_sub(count, Ordering::Relaxed);
-        if count as u64 > options.pending_count_max || bytes as u64 > options.pending_bytes_max {
-            let message = format!(
-                "a batch of {count} entries with {bytes} bytes exceeds the limits of {} \
-                 (`pending_count_max`) and {} (`pending_bytes_max`): split it",
-                options.pending_count_max, options.pending_bytes_max
-            );
-            return Err(Error::rejected(Code::TooLarge, message));
-        }
-        self.refused_count.store(count, Ordering::Relaxed);
-        self.refused_bytes.store(bytes, Ordering::Relaxed);
-        let group_id = options.group_id;
-        let pending_bytes = self.pending_bytes.get();
-        let message = match refusal {
-            MemoryRefusal::Limit => format!(
-                "{} calls with {pending_bytes} bytes are pending in group {group_id} (limits: {} \
-                 and {}): wait for completions",
-                counted - count,
-                options.pending_count_max,
-                options.pending_bytes_max
-            ),
-            MemoryRefusal::Budget => format!(
-                "group {group_id} has {pending_bytes} bytes pending, and no room for {bytes} more \
-                 in its share of this node's `memory_bytes_max`: wait for room"
-            ),
-        };
-        Err(Error::rejected(Code::Busy, message))
+        self.pending.reserve(count, bytes, || self.can_progress())
     }
 
-    /// Like `reserve`, for a query. A single one may exceed the share of queries.
+    /// See [`PendingCalls::reserve_query`].
     pub(crate) fn reserve_query(&self, bytes: usize) -> Result<()> {
-        let others = self.query_count.fetch_add(1, Ordering::Relaxed) as u64;
-        let all_bytes = (self.query_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes) as u64;
-        let reserved = if self.has_room_for_query(others, all_bytes) {
-            self.reserve(1, bytes)
-        } else {
-            let group_id = self.options.group_id;
-            let message = format!("{others} queries are pending in group {group_id}: try later");
-            Err(Error::rejected(Code::Busy, message))
-        };
-        reserved.inspect_err(|_| self.release_query(bytes))
+        self.pending.reserve_query(bytes, || self.can_progress())
     }
 
-    /// Frees only its part of the share of queries.
-    pub(crate) fn release_query(&self, bytes: usize) {
-        self.query_count.fetch_sub(1, Ordering::Relaxed);
-        self.query_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    fn can_progress(&self) -> bool {
+        self.published().condition.as_ref().is_some_and(|it| it.can_progress)
     }
 
     /// Completes when a query of `bytes` need no longer wait: see [`WaitingQueries`]. A single one
@@ -346,7 +282,7 @@ impl GroupHandle {
                 return Ok(());
             }
             let others = waiting.count();
-            if !self.has_room_for_query(others, waiting.bytes() + bytes as u64) {
+            if !self.pending.has_room_for_query(others, waiting.bytes() + bytes as u64) {
                 let message = format!(
                     "{others} queries wait for a change of group {}: end some, or raise \
                      `pending_count_max` and `pending_bytes_max`",
@@ -360,49 +296,6 @@ impl GroupHandle {
         // The sender is only ever dropped.
         let _ = ended.await;
         Ok(())
-    }
-
-    fn has_room_for_query(&self, others: u64, all_bytes: u64) -> bool {
-        others == 0
-            || others < self.options.pending_count_max / QUERY_SHARE_DIVISOR
-                && all_bytes <= self.options.pending_bytes_max / QUERY_SHARE_DIVISOR
-    }
-
-    /// Counts the next step of a call that was accepted already, and so cannot be refused.
-    pub(crate) fn reserve_continuation(&self) {
-        self.pending_count.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Counts a call that waits for room. It has a limit of its own, because it must not use the
-    /// room that it waits for. Takes the size of the last call that was refused: its caller may
-    /// never repeat it, so it delays only one waiter.
-    pub(crate) fn reserve_waiter(&self) -> Result<WantedRoom> {
-        let waiters_max = self.options.pending_count_max.max(ROOM_WAITERS_MIN);
-        if self.room_waiters.fetch_add(1, Ordering::Relaxed) as u64 >= waiters_max {
-            self.release_waiter();
-            let message = format!(
-                "{waiters_max} calls are already waiting for room: make fewer calls at a time, or \
-                 raise `pending_count_max`"
-            );
-            return Err(Error::rejected(Code::Busy, message));
-        }
-        Ok(WantedRoom {
-            count: self.refused_count.swap(0, Ordering::Relaxed) as u64,
-            bytes: self.refused_bytes.swap(0, Ordering::Relaxed) as u64,
-        })
-    }
-
-    pub(crate) fn release_waiter(&self) {
-        self.room_waiters.fetch_sub(1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn release(&self, count: usize, bytes: usize) {
-        self.pending_count.fetch_sub(count, Ordering::Relaxed);
-        self.pending_bytes.remove(bytes as u64);
-    }
-
-    pub(in crate::runtime) fn memory_account(&self) -> MemoryAccount {
-        MemoryAccount::new(self.pending_bytes.clone())
     }
 
     pub(crate) fn status(&self) -> GroupStatus {
@@ -424,8 +317,8 @@ impl GroupHandle {
         drop(published);
         status.received_snapshot_bytes = received.bytes;
         status.received_snapshot_total_bytes = received.total_bytes;
-        status.pending_proposals = self.pending_count.load(Ordering::Relaxed) as u64;
-        status.pending_bytes = self.pending_bytes.get();
+        status.pending_proposals = self.pending.count();
+        status.pending_bytes = self.pending.bytes();
         status
     }
 
@@ -761,7 +654,7 @@ mod tests {
             );
         }
         group.reserve(1, 4).expect("a refused call takes no room");
-        group.release(1, 6);
+        group.pending.release(1, 6);
         group.reserve(1, 6).expect("a completed call gives its room back");
     }
 
@@ -769,7 +662,7 @@ mod tests {
     fn as_many_calls_may_wait_for_room_as_may_be_pending() {
         let options = GroupOptions { pending_count_max: 3000, ..GroupOptions::default() };
         let group = GroupHandle::new(1, options, 100);
-        let reserved = std::iter::repeat_with(|| group.reserve_waiter().is_ok()).take(4000);
+        let reserved = std::iter::repeat_with(|| group.pending.reserve_waiter().is_ok()).take(4000);
         assert_eq!(reserved.filter(|is_reserved| *is_reserved).count(), 3000);
     }
 

@@ -10,6 +10,7 @@ mod group_events;
 pub(crate) mod group_handle;
 pub(crate) mod history;
 pub(crate) mod inbox;
+mod pending_calls;
 pub(crate) mod query;
 pub(crate) mod remote_writes;
 pub(crate) mod running_groups;

@@ -46,14 +46,14 @@ impl PendingQuery {
     /// Takes the place of its read, which has completed.
     pub(crate) fn follow_read(&mut self, position: QueryPosition) {
         self.position = position;
-        self.permit.group.reserve_continuation();
+        self.permit.group.pending.reserve_continuation();
         self.permit.count = 1;
     }
 }
 
 impl Drop for QueryPermit {
     fn drop(&mut self) {
-        self.group.release(self.count, self.bytes);
-        self.group.release_query(self.bytes);
+        self.group.pending.release(self.count, self.bytes);
+        self.group.pending.release_query(self.bytes);
     }
 }

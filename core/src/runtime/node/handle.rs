@@ -340,7 +340,7 @@ impl NodeHandle {
         done: BackupDone,
     ) {
         let read = read.and_then(|()| self.check_archive(&*archive));
-        group.reserve_continuation();
+        group.pending.reserve_continuation();
         let done = self.stores.backup_schedule.watch_manual(&group, &archive, done);
         let archive = self.archive(archive);
         let mut call =

@@ -129,7 +129,7 @@ impl ScheduledJob {
         let on_begun =
             move |tip| schedule.update(key, |it| it.events.push(ChainEvent::Begun(Box::new(tip))));
         let backup = self.ask(|done| {
-            self.group.reserve_continuation();
+            self.group.pending.reserve_continuation();
             let archive = self.archive.clone();
             let mut call = BackupCall::new(self.group.clone(), completions.clone(), archive, done);
             call.set_scheduled(damaged, Box::new(on_begun));

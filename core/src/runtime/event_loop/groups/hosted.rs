@@ -80,7 +80,7 @@ impl HostedGroup {
         let system = node.system().clone();
         HostedGroup {
             queue: Arc::new(MachineQueue::new(&group, owner, machine, inbox, threads, system)),
-            memory: group.memory_account(),
+            memory: group.pending.memory_account(),
             group,
             stage: GroupStage::Queued,
             held: None,
