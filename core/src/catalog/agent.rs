@@ -584,7 +584,7 @@ impl Agent {
 
     pub fn metrics(&self) -> Vec<Metric> {
         let (groups, unsettled, evictions) = self.counts();
-        let barred = self.node.count_barred_groups();
+        let barred = self.node.program_files().count_barred_groups();
         let gauges = [
             ("libraft_catalog_groups", "Groups in the catalog.", groups),
             ("libraft_catalog_unsettled_groups", "Groups that form or move.", unsettled),

@@ -126,7 +126,7 @@ impl Replicas {
             let (begun, is_idle) = self.admit();
             if is_idle && agent.applied.ended.is_set() {
                 if !agent.work.lock().awaits_predecessor {
-                    agent.node.release_factory();
+                    agent.node.program_files().release_factory();
                 }
                 return;
             }
@@ -233,7 +233,8 @@ impl Replicas {
             *due = DueQueue::default();
         }
         // The callbacks of two catalogs must not overlap.
-        *awaits_predecessor = *awaits_predecessor && !self.agent.node.claim_factory();
+        *awaits_predecessor =
+            *awaits_predecessor && !self.agent.node.program_files().claim_factory();
         let room = if *awaits_predecessor { 0 } else { BUSY_MAX - busy.len() };
         let begun = due.take(room, |group_id| !busy.contains_key(group_id));
         busy.extend(begun.iter().map(|group_id| (*group_id, self.agent.scheduler.now())));
@@ -329,7 +330,7 @@ impl Replicas {
                 let problem = id_in_use(&agent, group_id, record.charter.generation);
                 return Err(Error::of_problem(Code::GroupExists, problem));
             }
-            agent.node.check_not_barred(group_id)?;
+            agent.node.program_files().check_not_barred(group_id)?;
             let group = record.to_public(group_id);
             let factory = match factory {
                 Factory::Program(factory) => factory,
@@ -340,7 +341,7 @@ impl Replicas {
                     return Ok(());
                 }
             };
-            let caller = agent.node.caller_for_files(group_id);
+            let caller = agent.node.program_files().caller(group_id);
             let reply = Reply::new(move |answer| {
                 drop(sender.send(replicas.start_with(group_id, &record, answer).map(drop)));
             });
@@ -443,8 +444,8 @@ impl Replicas {
     async fn delete_state(&self, group: CatalogGroup) -> Result<()> {
         let node = &self.agent.node;
         let factory = self.factory.clone();
-        let guard = node.guard_files(group.group_id);
-        let caller = node.caller_for_files(group.group_id);
+        let guard = node.program_files().guard(group.group_id);
+        let caller = node.program_files().caller(group.group_id);
         let (sender, deleted) = oneshot::channel();
         let request = move || {
             let reply = Reply::new(move |answer| {

@@ -298,8 +298,8 @@ impl StoppedGroups {
             let code = if evicted.is_some() { Code::Busy } else { Code::GroupExists };
             return refuse(code, "runs on this node: stop it before it is forgotten");
         }
-        self.node.check_not_barred(group_id)?;
-        if lingering::is_guarded(self.node.state_id(group_id)) {
+        self.node.program_files().check_not_barred(group_id)?;
+        if lingering::is_guarded(self.node.program_files().state_id(group_id)) {
             return refuse(
                 Code::Busy,
                 "has stopped, but a callback of its state machine, or an earlier `delete`, still \

@@ -1,21 +1,21 @@
 //! The state that a node's handles, event loop and other threads share.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use super::closing::Closing;
 use super::health::{self, GroupFacts, NodeFacts, ProblemHistory};
 use super::inventory::GroupInventory;
 use super::monitor::{Monitor, Observations};
+use super::program_files::ProgramFiles;
 use crate::address::without_dots;
 use crate::diagnostics::counters::{Counters, GroupMetrics};
 use crate::diagnostics::metrics;
 use crate::diagnostics::overview::Overview;
 use crate::directory::DirectoryIdentity;
 use crate::disk::Disk;
-use crate::machine::{Caller, Machine, MachineKind, StateGuard};
+use crate::machine::{Machine, MachineKind};
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
@@ -30,7 +30,7 @@ use crate::runtime::calls::running_groups::RunningGroups;
 use crate::runtime::calls::{DoneCallback, closed};
 use crate::runtime::control::Control;
 use crate::runtime::handlers::Handlers;
-use crate::runtime::machine::lingering::{self, StateId, StateOwner};
+use crate::runtime::machine::lingering::{self, StateOwner};
 use crate::runtime::machine::threads::MachineThreads;
 use crate::runtime::memory::MemoryBudget;
 use crate::runtime::snapshots::MachineSnapshots;
@@ -59,6 +59,7 @@ pub(crate) struct NodeHandle {
     threads: Threads,
     stores: Stores,
     groups: GroupResources,
+    program_files: ProgramFiles,
     inventory: GroupInventory,
     monitor: Monitor,
     problem_history: Mutex<ProblemHistory>,
@@ -73,7 +74,6 @@ struct Config {
     /// `options` with the address that peers connect to.
     options_of_replicas: Arc<NodeOptions>,
     identity: DirectoryIdentity,
-    state_owner: StateOwner,
     /// `None` without TLS.
     security: Option<Arc<Security>>,
     fork_generation: u64,
@@ -105,8 +105,6 @@ struct GroupResources {
     budget: Arc<MemoryBudget>,
     /// The sums of their metrics.
     counters: Arc<Counters>,
-    /// Held by the catalog that may call its factory. The last callbacks outlast a catalog's stop.
-    has_factory: AtomicBool,
     /// Once they are set, they replace those in the options of every group.
     backup_keys: Mutex<Option<Vec<BackupKey>>>,
 }
@@ -206,15 +204,14 @@ impl NodeHandle {
                 next_key: AtomicU64::new(1),
                 budget: Arc::new(MemoryBudget::new(options.memory_bytes_max, Arc::new(notify))),
                 counters: Arc::default(),
-                has_factory: AtomicBool::new(false),
                 backup_keys: Mutex::default(),
             },
+            program_files: ProgramFiles::new(StateOwner::new(
+                system.process(),
+                identity.incarnation,
+                &options.directory,
+            )),
             config: Config {
-                state_owner: StateOwner::new(
-                    system.process(),
-                    identity.incarnation,
-                    &options.directory,
-                ),
                 options_of_replicas: Arc::new(NodeOptions {
                     advertised_address,
                     ..options.clone()
@@ -272,7 +269,7 @@ impl NodeHandle {
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
         options.backup_to.as_deref().map_or(Ok(()), |archive| self.check_archive(archive))?;
-        self.check_not_barred(options.group_id)?;
+        self.program_files.check_not_barred(options.group_id)?;
         self.inventory.check_state_deleted(options.group_id)?;
         let key = self.groups.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.config.options.tick_ms);
@@ -539,7 +536,7 @@ impl NodeHandle {
         let (awaited_from_catalog, awaited_groups) = (awaited_groups.into_iter()).partition(|id| {
             self.inventory.recovered_lineage(*id).is_some_and(|held| held.generation != 0)
         });
-        let lingering = lingering::on_disk(self.config.state_owner);
+        let lingering = lingering::on_disk(self.program_files.owner());
         let facts = GroupFacts {
             of_handlers: self.handlers.health(),
             awaited_groups,
@@ -569,41 +566,6 @@ impl NodeHandle {
             shortages: observed.shortages.clone(),
             storage_hang: self.threads.supervisor.hang(Lane::Storage),
         }
-    }
-
-    /// Makes the caller the only catalog that calls a factory. False while another one does.
-    pub(crate) fn claim_factory(&self) -> bool {
-        !self.groups.has_factory.swap(true, Ordering::SeqCst)
-    }
-
-    pub(crate) fn release_factory(&self) {
-        let was_claimed = self.groups.has_factory.swap(false, Ordering::SeqCst);
-        debug_assert!(was_claimed, "a catalog has released a factory that it had not claimed");
-    }
-
-    /// Records that the program may change its files of a group until the result is dropped.
-    pub(crate) fn guard_files(&self, group_id: GroupId) -> StateGuard {
-        lingering::guard(self.state_id(group_id), MachineKind::OnDisk)
-    }
-
-    /// What bars the id if a request to change those files fails asynchronously.
-    pub(crate) fn caller_for_files(&self, group_id: GroupId) -> Arc<impl Caller + 'static> {
-        Arc::new(self.state_id(group_id))
-    }
-
-    /// See [the contract](crate::machine#the-contract).
-    pub(crate) fn check_not_barred(&self, group_id: GroupId) -> Result<()> {
-        lingering::check_not_barred(self.state_id(group_id))
-    }
-
-    pub(crate) fn count_barred_groups(&self) -> usize {
-        let states = lingering::on_disk(self.config.state_owner).into_iter();
-        let barred = states.filter(|state| lingering::is_barred(*state));
-        barred.map(|state| state.group_id).collect::<BTreeSet<GroupId>>().len()
-    }
-
-    pub(in crate::runtime) fn state_id(&self, group_id: GroupId) -> StateId {
-        StateId { group_id, owner: self.config.state_owner }
     }
 
     /// Called by the event loop at every tick.
@@ -726,8 +688,8 @@ impl NodeHandle {
         &self.config.options_of_replicas
     }
 
-    pub(in crate::runtime) fn state_owner(&self) -> StateOwner {
-        self.config.state_owner
+    pub(crate) fn program_files(&self) -> &ProgramFiles {
+        &self.program_files
     }
 
     pub(crate) fn inbox(&self) -> &Arc<Inbox> {

@@ -5,6 +5,7 @@ mod handle;
 pub(super) mod health;
 mod inventory;
 mod monitor;
+mod program_files;
 
 pub(crate) use handle::NodeHandle;
 pub(super) use handle::{FRAME_BYTES_MAX, NodeParts};

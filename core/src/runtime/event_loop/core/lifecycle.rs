@@ -271,7 +271,7 @@ impl EventLoop {
         self.node.completions().stop();
         // Panics in the program's code are caught and logged where they happen.
         let _ = completion_thread.join();
-        for state in lingering::on_disk(self.node.state_owner()) {
+        for state in lingering::on_disk(self.node.program_files().owner()) {
             let group = state.group_id;
             let end = if lingering::is_barred(state) { "process" } else { "last callback" };
             tracing::info!(group, "the directory stays locked until the {end} has ended");

@@ -76,7 +76,7 @@ impl HostedGroup {
     pub(super) fn new(node: &NodeHandle, group: Arc<GroupHandle>, machine: NewMachine) -> Self {
         let inbox = node.inbox().clone();
         let threads = node.machine_threads().clone();
-        let owner = node.state_owner();
+        let owner = node.program_files().owner();
         let system = node.system().clone();
         HostedGroup {
             queue: Arc::new(MachineQueue::new(&group, owner, machine, inbox, threads, system)),

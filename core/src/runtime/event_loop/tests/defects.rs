@@ -137,7 +137,7 @@ fn a_panic_of_the_library_on_a_thread_that_applies_fails_only_its_group() {
     // A second queue of the group, since the first belongs to the event loop.
     let queue = Arc::new(MachineQueue::new(
         &node.group(1).unwrap(),
-        node.state_owner(),
+        node.program_files().owner(),
         NewMachine::new(Machine::from(Stateless)),
         node.inbox().clone(),
         node.machine_threads().clone(),
