@@ -415,7 +415,7 @@ impl Group {
             let node = self.node.clone();
             let handle = self.handle.clone();
             let back_up = move |read: Result<_>| {
-                node.back_up(handle, archive, reads_back, read.map(drop), deliver)
+                node.backups().back_up(handle, archive, reads_back, read.map(drop), deliver)
             };
             self.submit_read(None, Callback::quick(back_up))
         })

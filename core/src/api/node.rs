@@ -219,7 +219,7 @@ impl Node {
     /// `raftctl serve`.
     #[doc(hidden)]
     pub fn set_backup_key(&self, keys: &str) -> Result<()> {
-        self.handle().set_backup_keys(BackupKey::parse_list(keys)?);
+        self.handle().backups().set_keys(BackupKey::parse_list(keys)?);
         Ok(())
     }
 

@@ -119,7 +119,7 @@ impl Agent {
         backup_to: Option<Arc<dyn Storage>>,
     ) -> Agent {
         let timeout = Duration::from_millis(group.options().proposal_timeout_ms);
-        let archive = backup_to.clone().map(|storage| node.archive(storage));
+        let archive = backup_to.clone().map(|storage| node.backups().archive(storage));
         Agent {
             started_at: scheduler.now(),
             surveyor: Surveyor::new(scheduler.clone(), node.clone()),

@@ -166,7 +166,7 @@ pub async fn watch_missing(agent: &Agent) {
     };
     let mut ids = VecDeque::from_iter(newest.keys().copied());
     for (group_id, name) in newest.into_iter().filter_map(|(id, name)| Some((id, name?))) {
-        agent.node.waits().first_seen.lock().entry(group_id).or_insert(name);
+        agent.node.backups().waits().first_seen.lock().entry(group_id).or_insert(name);
     }
     while let Some(&group_id) = ids.front() {
         let has_record = agent.applied.state().record(group_id).is_some();

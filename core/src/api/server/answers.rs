@@ -219,7 +219,7 @@ impl RequestContext {
                 self.restorable(group_id, None, Some(before_ms)).await.map(ControlAnswer::Backup)
             }
             ControlRequest::Waiting(group_id) => {
-                let chosen = node.waits().chosen.lock().get(&group_id).cloned().flatten();
+                let chosen = node.backups().waits().chosen.lock().get(&group_id).cloned().flatten();
                 // An archive that cannot be read stands in the way of no `start-empty`.
                 let added = self.added_since_wait(group_id).await.unwrap_or_default();
                 Ok(ControlAnswer::Waiting { chosen, added })
@@ -238,11 +238,11 @@ impl RequestContext {
             (None, Some(group_id)) => self.backup_to(group_id),
             (archive, _) => archive.ok_or_else(no_archive),
         };
-        Ok(self.node.archive(archive?))
+        Ok(self.node.backups().archive(archive?))
     }
 
     async fn added_since_wait(&self, group_id: GroupId) -> Result<Option<String>> {
-        let seen = self.node.waits().first_seen.lock().get(&group_id).cloned();
+        let seen = self.node.backups().waits().first_seen.lock().get(&group_id).cloned();
         let Some(seen) = seen else { return Ok(None) };
         let archive = self.archive(Some(group_id))?;
         self.scheduler.spawn_blocking(move || Archive::new(&*archive).added_after(&seen)).await
@@ -256,7 +256,7 @@ impl RequestContext {
     ) -> Result<Backup> {
         let node = self.node.clone();
         let group = self.handle(group_id)?;
-        let find = move || node.archives_of(&group).find(name.as_deref(), before_ms);
+        let find = move || node.backups().archives_of(&group).find(name.as_deref(), before_ms);
         self.scheduler.spawn_blocking(find).await
     }
 
@@ -267,7 +267,7 @@ impl RequestContext {
             None => String::new(),
             name => self.restorable(group_id, name, None).await?.name,
         };
-        let chosen = self.node.waits().chosen.lock().get(&group_id).cloned().flatten();
+        let chosen = self.node.backups().waits().chosen.lock().get(&group_id).cloned().flatten();
         let is_repeated = chosen.as_ref() == Some(&name);
         match group.begin_with(name).await {
             // The members have agreed on this very backup meanwhile.

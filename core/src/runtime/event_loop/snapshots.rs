@@ -17,7 +17,7 @@ pub fn fetch(node: &Arc<NodeHandle>, hosted: &HostedGroup, fetch: Fetch) {
     let group = hosted.handle().clone();
     let kind = hosted.queue().kind;
     node.supervisor().run(Lane::Fetch, "the search for a backup, or its copy", move |_| {
-        let fetched = of_job.archives_of(&group).fetch(&fetch, kind);
+        let fetched = of_job.backups().archives_of(&group).fetch(&fetch, kind);
         // This fails only after close, when the result is no longer needed.
         let _ = of_job.command(LoopCommand::FetchedBackup { key: group.key, fetched });
     });

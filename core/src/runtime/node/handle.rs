@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use super::backups::NodeBackups;
 use super::closing::Closing;
 use super::health::{self, GroupFacts, NodeFacts, ProblemHistory};
 use super::inventory::GroupInventory;
 use super::monitor::{Monitor, Observations};
 use super::program_files::ProgramFiles;
-use crate::address::without_dots;
 use crate::diagnostics::counters::{Counters, GroupMetrics};
 use crate::diagnostics::metrics;
 use crate::diagnostics::overview::Overview;
@@ -20,8 +20,7 @@ use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
 use crate::os::socket::OwnedSocket;
-use crate::runtime::backup::{Archives, BackupSchedule, Backups, RestoreWaits};
-use crate::runtime::calls::backup_call::{BackupCall, BackupDone};
+use crate::runtime::backup::{Backups, RestoreWaits};
 use crate::runtime::calls::completions::{Completions, Invocation};
 use crate::runtime::calls::events::EventDispatcher;
 use crate::runtime::calls::group_handle::GroupHandle;
@@ -34,13 +33,11 @@ use crate::runtime::machine::lingering::{self, StateOwner};
 use crate::runtime::machine::threads::MachineThreads;
 use crate::runtime::memory::MemoryBudget;
 use crate::runtime::snapshots::MachineSnapshots;
-use crate::runtime::snapshots::program_storage::ProgramStorage;
 use crate::runtime::supervisor::{Lane, Supervisor};
 use crate::runtime::system::System;
 use crate::runtime::timers::Timers;
 use crate::runtime::transfer::{RateLimit, TransferRegistry};
 use crate::runtime::watched_store::WatchedStore;
-use crate::security::BackupKey;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
@@ -50,7 +47,6 @@ use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::problem::ProblemKind;
 use crate::types::status::{Health, NodeStatus};
-use crate::types::storage::Storage;
 
 pub(crate) struct NodeHandle {
     config: Config,
@@ -93,8 +89,7 @@ struct Stores {
     snapshots: Arc<SnapshotStore>,
     machine_snapshots: Arc<MachineSnapshots>,
     transfers: Arc<TransferRegistry>,
-    backups: Arc<Backups>,
-    backup_schedule: Arc<BackupSchedule>,
+    backups: NodeBackups,
     checkpoint: Option<Arc<WatchedStore>>,
 }
 
@@ -105,8 +100,6 @@ struct GroupResources {
     budget: Arc<MemoryBudget>,
     /// The sums of their metrics.
     counters: Arc<Counters>,
-    /// Once they are set, they replace those in the options of every group.
-    backup_keys: Mutex<Option<Vec<BackupKey>>>,
 }
 
 /// The inputs for constructing a node handle.
@@ -170,7 +163,8 @@ impl NodeHandle {
             system: system.clone(),
             waits: RestoreWaits::default(),
         });
-        let backup_schedule = BackupSchedule::new(&backups, &completions);
+        let options_of_replicas = Arc::new(NodeOptions { advertised_address, ..options.clone() });
+        let backups = NodeBackups::new(backups, &completions, &groups, &options_of_replicas);
         let store = snapshots.clone();
         let has_storage = options.snapshot_storage.is_some();
         let machine_snapshots = MachineSnapshots::new(store, supervisor.clone(), has_storage);
@@ -196,7 +190,6 @@ impl NodeHandle {
                 machine_snapshots: Arc::new(machine_snapshots),
                 transfers,
                 backups,
-                backup_schedule,
                 checkpoint: parts.checkpoint_store,
             },
             groups: GroupResources {
@@ -204,7 +197,6 @@ impl NodeHandle {
                 next_key: AtomicU64::new(1),
                 budget: Arc::new(MemoryBudget::new(options.memory_bytes_max, Arc::new(notify))),
                 counters: Arc::default(),
-                backup_keys: Mutex::default(),
             },
             program_files: ProgramFiles::new(StateOwner::new(
                 system.process(),
@@ -212,10 +204,7 @@ impl NodeHandle {
                 &options.directory,
             )),
             config: Config {
-                options_of_replicas: Arc::new(NodeOptions {
-                    advertised_address,
-                    ..options.clone()
-                }),
+                options_of_replicas,
                 options,
                 identity,
                 security,
@@ -268,7 +257,8 @@ impl NodeHandle {
                            keeps its own files";
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
-        options.backup_to.as_deref().map_or(Ok(()), |archive| self.check_archive(archive))?;
+        let backups = &self.stores.backups;
+        options.backup_to.as_deref().map_or(Ok(()), |archive| backups.check_archive(archive))?;
         self.program_files.check_not_barred(options.group_id)?;
         self.inventory.check_state_deleted(options.group_id)?;
         let key = self.groups.next_key.fetch_add(1, Ordering::Relaxed);
@@ -288,9 +278,7 @@ impl NodeHandle {
             return Err(Error::rejected(Code::InvalidArgument, message));
         }
         self.groups.running.add(&group)?;
-        if let Some(keys) = &*self.groups.backup_keys.lock() {
-            group.set_backup_keys(keys.clone());
-        }
+        backups.give_keys(&group);
         if let Err(error) = self.command(LoopCommand::StartGroup { group: group.clone(), machine })
         {
             // Another thread may have found the group meanwhile, and be waiting for it to stop.
@@ -298,7 +286,7 @@ impl NodeHandle {
             end_group(&group, error.clone());
             return Err(error);
         }
-        self.stores.backup_schedule.add(&group, &self.config.options);
+        backups.schedule().add(&group, &self.config.options);
         Ok(group)
     }
 
@@ -324,65 +312,6 @@ impl NodeHandle {
             Some(false) => Ok(true),
             None => Ok(catalog.is_none() && !self.inventory.holds_catalog()),
         }
-    }
-
-    /// Continues a backup after a first linearizable `read`, which spares the archive the calls of
-    /// a member that is cut off.
-    pub(crate) fn back_up(
-        &self,
-        group: Arc<GroupHandle>,
-        archive: Arc<dyn Storage>,
-        reads_back: bool,
-        read: Result<()>,
-        done: BackupDone,
-    ) {
-        let read = read.and_then(|()| self.check_archive(&*archive));
-        group.pending.reserve_continuation();
-        let done = self.stores.backup_schedule.watch_manual(&group, &archive, done);
-        let archive = self.archive(archive);
-        let mut call =
-            Box::new(BackupCall::new(group, self.threads.completions.clone(), archive, done));
-        call.reads_back = reads_back;
-        match read {
-            Ok(()) => self.stores.backups.begin(call),
-            Err(error) => call.finish(Err(error)),
-        }
-    }
-
-    /// Refuses an archive that would be lost with the data directory, or be moved away with it.
-    pub(crate) fn check_archive(&self, archive: &dyn Storage) -> Result<()> {
-        let directory = without_dots(&self.config.options.directory);
-        if archive.folder().is_none_or(|folder| !without_dots(folder).starts_with(&directory)) {
-            return Ok(());
-        }
-        let message = format!(
-            "the archive is inside the data directory {}, and would be lost with it: choose a \
-             folder on another host, or a bucket",
-            directory.display()
-        );
-        Err(Error::rejected(Code::InvalidArgument, message))
-    }
-
-    pub(crate) fn set_backup_keys(&self, keys: Vec<BackupKey>) {
-        let mut replaced = self.groups.backup_keys.lock();
-        for group in self.groups() {
-            self.stores.backup_schedule.set_keys(&group, keys.clone());
-        }
-        *replaced = Some(keys);
-    }
-
-    pub(crate) fn archives_of<'a>(&'a self, group: &'a GroupHandle) -> Archives<'a> {
-        Archives::new(self.backups(), group, |archive| self.archive(archive))
-    }
-
-    /// Wraps an archive of the program, so that its calls block only for a bounded time.
-    pub(crate) fn archive(&self, archive: Arc<dyn Storage>) -> Arc<dyn Storage> {
-        Arc::new(ProgramStorage::new(
-            archive,
-            &self.threads.supervisor,
-            Lane::Archive,
-            &self.config.options,
-        ))
     }
 
     /// Passes a socket that the program has accepted to the event loop.
@@ -620,7 +549,7 @@ impl NodeHandle {
         if self.closing.begin() {
             // Each connection tells its client to leave.
             self.threads.control.poller().wake_all();
-            self.stores.backup_schedule.close(&self.config.options);
+            self.stores.backups.schedule().close(&self.config.options);
         }
     }
 
@@ -732,15 +661,7 @@ impl NodeHandle {
         &self.stores.transfers
     }
 
-    pub(in crate::runtime) fn backup_schedule(&self) -> &BackupSchedule {
-        &self.stores.backup_schedule
-    }
-
-    pub(crate) fn waits(&self) -> &RestoreWaits {
-        &self.stores.backups.waits
-    }
-
-    pub(in crate::runtime) fn backups(&self) -> &Arc<Backups> {
+    pub(crate) fn backups(&self) -> &NodeBackups {
         &self.stores.backups
     }
 

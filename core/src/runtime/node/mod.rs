@@ -1,5 +1,6 @@
 //! An open node: it owns the parts below the event loop, and knows their health.
 
+mod backups;
 mod closing;
 mod handle;
 pub(super) mod health;

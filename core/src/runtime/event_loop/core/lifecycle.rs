@@ -321,7 +321,7 @@ impl EventLoop {
 
     /// Completes every pending call. The inbox accepts nothing new.
     fn stop_groups(&mut self) {
-        self.node.backup_schedule().log_missing(self.node.identity().node_id);
+        self.node.backups().schedule().log_missing(self.node.identity().node_id);
         self.node.inbox().close();
         let mut last = InboxContents::default();
         self.node.inbox().take(&mut last);

@@ -478,7 +478,7 @@ impl EventLoop {
             }
             LoopCommand::BackUp(call) => {
                 self.execute_effects();
-                self.node.backups().clone().on_read(&mut self.groups, call);
+                self.node.backups().on_read(&mut self.groups, call);
             }
             LoopCommand::ReadAppliedLog { key, done } => {
                 self.execute_effects();
