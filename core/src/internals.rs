@@ -4,7 +4,7 @@
 pub use crate::address::S3_SCHEME;
 pub use crate::api::join::Join;
 pub use crate::client::{
-    Attempts, CallKind, ControlClient, Endpoints, RetryBackoff, RetryScope, Router,
+    Attempts, CallKind, ControlClient, Endpoints, RetryBackoff, RetryScope, Router, shortly_before,
 };
 pub use crate::diagnostics::printable;
 pub use crate::machine::folder;

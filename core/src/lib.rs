@@ -84,6 +84,8 @@ pub use types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Rol
 pub use types::storage::{OBJECT_BYTES_MAX, Storage};
 
 // The store takes these from here, like the public items, so that it compiles as another crate.
-use client::{Attempts, CallKind, ControlClient, Endpoints, RetryBackoff, RetryScope, Router};
+use client::{
+    Attempts, CallKind, ControlClient, Endpoints, RetryBackoff, RetryScope, Router, shortly_before,
+};
 use task::canceller::CallLimits;
 use task::scheduler::{Completer, Scheduler, SleepFuture};

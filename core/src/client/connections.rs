@@ -125,7 +125,21 @@ impl Connections {
 
     /// False for the other nodes of an attached client, which has no key.
     pub fn may_dial(&self, address: &str) -> bool {
-        !matches!(self.dialer, Dialer::Directory(..)) || self.given == [address]
+        !self.is_attached() || self.given == [address]
+    }
+
+    /// Whether it reaches only the node in one directory.
+    pub fn is_attached(&self) -> bool {
+        matches!(self.dialer, Dialer::Directory(..))
+    }
+
+    /// The connection to the first given address, which is dialed without a backoff.
+    pub async fn reach_given(self: &Arc<Self>) -> Result<Arc<NodeConnection>> {
+        let address = &self.given[0];
+        if self.find(address).is_none() {
+            self.clone().dial(address.clone()).await?;
+        }
+        self.find(address).ok_or_else(session::not_accepted)
     }
 
     /// Whether dials of this address overlap: the next may reach a node although the last one

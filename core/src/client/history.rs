@@ -3,6 +3,8 @@
 //! A client leaves its history only while no majority of that history's voters answers, and never
 //! for one that it knows to be older. This part decides from the answers of the nodes alone. How
 //! they are found and asked is not its concern.
+//!
+//! A client of one directory has no choice of nodes, and so follows whatever that holds.
 
 use std::collections::BTreeSet;
 
@@ -50,9 +52,14 @@ pub(super) struct SeenHistories {
     /// The last one that it has followed, with the highest index that it has seen applied.
     last: Option<GroupHistory>,
     left: Vec<(Generation, Uuid)>,
+    is_attached: bool,
 }
 
 impl SeenHistories {
+    pub fn new(is_attached: bool) -> SeenHistories {
+        SeenHistories { is_attached, ..SeenHistories::default() }
+    }
+
     /// How many histories the client has left. A call stays with one number.
     pub fn number(&self) -> u64 {
         if !self.left.is_empty() && is_on(Bug::ContinueInAnotherHistory) {
@@ -73,7 +80,7 @@ impl SeenHistories {
 
     pub fn knows_as_older(&self, history: &GroupHistory) -> bool {
         let is_older = |last| !history.is_same(last) && history.precedes(last);
-        self.has_left(history) || self.last.as_ref().is_some_and(is_older)
+        self.has_left(history) || !self.is_attached && self.last.as_ref().is_some_and(is_older)
     }
 
     /// Notes that the client's history has applied this entry.
@@ -86,6 +93,9 @@ impl SeenHistories {
     /// Decides which history to follow. Unless one of `holders` is ready and continues the client's
     /// history, all voters of that must have been asked.
     pub fn follow(&mut self, holders: &[HistoryHolder]) {
+        if self.is_attached {
+            return self.follow_directory(holders);
+        }
         let own = Vec::from_iter(holders.iter().filter(|it| self.is_own(&it.history)));
         for HistoryHolder { history, .. } in &own {
             self.last.take_if(|last| last.applied_index <= history.applied_index);
@@ -104,6 +114,18 @@ impl SeenHistories {
                 self.last = Some(successor.history.clone());
             }
         }
+    }
+
+    /// A member that was emptied lacks entries only until it is ready.
+    fn follow_directory(&mut self, holders: &[HistoryHolder]) {
+        let Some(holder) = holders.iter().find(|it| it.history.last_index > 0) else { return };
+        let HistoryHolder { history, fitness, .. } = holder;
+        if !self.is_own(history) || self.is_beyond(history) && *fitness == ClientFitness::Ready {
+            self.leave();
+            self.last = None;
+        }
+        self.last.take_if(|last| last.applied_index <= history.applied_index);
+        self.last.get_or_insert_with(|| history.clone());
     }
 
     fn may_move_to(&self, HistoryHolder { history, fitness, .. }: &HistoryHolder) -> bool {
@@ -138,7 +160,7 @@ impl SeenHistories {
     }
 
     fn has_left(&self, history: &GroupHistory) -> bool {
-        self.left.contains(&(history.generation, history.formation))
+        !self.is_attached && self.left.contains(&(history.generation, history.formation))
     }
 
     fn leave(&mut self) {
@@ -250,5 +272,22 @@ mod tests {
         let regrown = history(1, 10, 90);
         seen.follow(&[holder(2, &regrown, Ready)]);
         assert_eq!((seen.number(), seen.is_continued_by(&regrown)), (1, false));
+    }
+
+    #[test]
+    fn an_attached_client_follows_its_directory_even_back_but_waits_for_a_member_that_lags() {
+        let own = history(2, 20, 50);
+        let behind = history(2, 20, 30);
+        let older = history(1, 10, 5);
+        let mut seen = SeenHistories::new(true);
+        for (history, fitness, number, is_served) in [
+            (&own, Ready, 0, true),
+            (&behind, Impaired, 0, false),
+            (&behind, Ready, 1, true),
+            (&older, Ready, 2, true),
+        ] {
+            seen.follow(&[holder(1, history, fitness)]);
+            assert_eq!((seen.number(), seen.is_continued_by(history)), (number, is_served));
+        }
     }
 }

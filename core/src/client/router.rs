@@ -19,6 +19,7 @@ use super::endpoints::{ANSWER_TIMEOUT, Endpoints, Network, Tcp};
 use super::history::SeenHistories;
 use super::race::{LastErrors, Race};
 use super::search::{FoundMember, search};
+use super::session::{ControlClient, not_accepted};
 use super::shared_work::SharedRuns;
 use crate::control::caller::with_unknown_outcome;
 use crate::control::link::Priority;
@@ -129,7 +130,7 @@ impl Router {
     }
 
     /// A client of the node in `directory`, and of no other. Returns at once.
-    pub(crate) fn of_directory(scheduler: &Scheduler, directory: PathBuf) -> Result<Router> {
+    pub fn of_directory(scheduler: &Scheduler, directory: PathBuf) -> Result<Router> {
         let poller = Arc::<Poller>::default();
         poller.start(&scheduler.0.system)?;
         Ok(Router::over(Connections::of_directory(scheduler.clone(), poller, directory)))
@@ -216,6 +217,29 @@ impl Router {
         let routed_call = RoutedCall { group_id, end, kind, history };
         self.attempt(&routed_call, &|left| GroupCall::Handler(name.to_string(), request(left)))
             .await
+    }
+
+    /// Connects to the node of its directory at once, however recently that has failed. Returns a
+    /// client of the handler `name` on the same connection.
+    ///
+    /// **Errors**: those of [`ControlClient::connect`].
+    pub async fn attach(&self, name: &str, timeout: Duration) -> Result<ControlClient> {
+        let attach = async {
+            let connection = self.0.connections.reach_given().await?;
+            let caller = connection.caller().cloned().ok_or_else(other_version)?;
+            ControlClient::find(self.scheduler().clone(), caller, name.to_string()).await
+        };
+        first(attach, expire(self.scheduler(), timeout, not_accepted())).await
+    }
+
+    /// Asks the node of its directory for the [number](Router::history) of the group's history.
+    ///
+    /// **Errors**: those of [`Router::call`].
+    pub async fn find_history(&self, group_id: GroupId, timeout: Duration) -> Result<u64> {
+        self.0.connections.reach_given().await?;
+        let history = &OnceLock::new();
+        let end = self.end_after(timeout);
+        Ok(self.find(&RoutedCall { group_id, end, kind: CallKind::Read, history }).await?.0)
     }
 
     /// Counts a call with a request of this size, for as long as the result is kept.
@@ -546,9 +570,9 @@ impl RouterState {
         let current = self.ready(group_id).map(|ready| ready.member.connection.clone());
         let seen = self.routes.lock().get(&group_id).map(|route| route.seen.clone());
         let last_errors = self.last_errors.lock().entry(group_id).or_default().clone();
+        let seen = seen.unwrap_or_else(|| SeenHistories::new(self.connections.is_attached()));
         let (member, mut seen) =
-            search(&self.connections, group_id, current, seen.unwrap_or_default(), &last_errors)
-                .await?;
+            search(&self.connections, group_id, current, seen, &last_errors).await?;
         self.connections.check_open()?;
         let is_missing = |error: &Error| error.code == Code::GroupNotFound;
         if member.as_ref().map_or_else(is_missing, |it| it.fitness == ClientFitness::Ready) {

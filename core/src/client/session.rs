@@ -75,20 +75,25 @@ impl ControlClient {
         name: &str,
         timeout: Duration,
     ) -> Result<ControlClient> {
-        let handler = name.to_string();
-        let found =
-            caller.send(&ControlRequest::FindHandler(handler.clone()), Priority::Ordinary)?;
+        let found = ControlClient::find(scheduler.clone(), caller, name.to_string());
         // A thread of the library may connect, and could not wait for a `Pending`.
         let (sender, receiver) = mpsc::sync_channel(1);
         scheduler.spawn(found).on_complete_quick(move |found| {
             let _ = sender.send(found);
         })?;
-        match receiver.recv_timeout(timeout) {
-            Ok(Ok(_)) => Ok(ControlClient { caller, scheduler: scheduler.clone(), handler }),
-            Ok(Err(error)) if error.code != Code::Unreachable => Err(error),
-            _ => {
-                Err(Error::rejected(Code::Unreachable, "the node has not accepted the connection"))
-            }
+        receiver.recv_timeout(timeout).unwrap_or_else(|_| Err(not_accepted()))
+    }
+
+    pub(super) async fn find(
+        scheduler: Scheduler,
+        caller: Arc<ControlCaller>,
+        handler: String,
+    ) -> Result<ControlClient> {
+        match caller.send(&ControlRequest::FindHandler(handler.clone()), Priority::Ordinary)?.await
+        {
+            Ok(_) => Ok(ControlClient { caller, scheduler, handler }),
+            Err(error) if error.code == Code::Unreachable => Err(not_accepted()),
+            Err(error) => Err(error),
         }
     }
 
@@ -233,6 +238,10 @@ impl Drop for ControlSession {
         }
         stop(&self.scheduler);
     }
+}
+
+pub(super) fn not_accepted() -> Error {
+    Error::rejected(Code::Unreachable, "the node has not accepted the connection")
 }
 
 fn stop(scheduler: &Scheduler) {

@@ -38,7 +38,8 @@ pub(super) enum StoreRequest {
     Leases,
     Health,
     Metrics,
-    /// Which history the member serves. Its revision is below this one only if it has gone back.
+    /// Only 1.0.0-rc.2 asks which history the member serves. Its revision is below this one
+    /// only if it has gone back.
     History(Revision),
 }
 

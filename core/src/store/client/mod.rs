@@ -4,7 +4,6 @@
 
 mod direct;
 mod errors;
-mod history;
 mod remote;
 mod renewals;
 mod route;

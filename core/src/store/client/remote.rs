@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::StoreClient;
 use super::route::Backend;
-use crate::store::request::{StoreRequest, handler_name};
+use crate::store::request::StoreRequest;
 use crate::store::waiting::detach;
 use crate::{CallLimits, Endpoints, GroupId, GroupOptions, Result, Router, Scheduler};
 
@@ -61,12 +61,12 @@ impl StoreClient {
     ) -> Arc<StoreClient> {
         let timeout = Duration::from_millis(GroupOptions::default().proposal_timeout_ms);
         let (client, closer) = StoreClient::new(scheduler, timeout, true);
-        client.route.set(Backend::Routed(router.clone(), group_id, handler_name(group_id).into()));
+        client.route.set_router(router, group_id);
+        client.route.set(Backend::Connected);
         let closing = client.clone();
         detach(&client.scheduler, async move {
             closer.wait().await;
             closing.finish_close(Ok(()));
-            router.close();
         });
         client
     }

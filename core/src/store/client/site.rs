@@ -13,8 +13,8 @@ use crate::store::request::{MemberIdentity, StoreAnswer, StoreRequest, content, 
 use crate::store::waiting::{Latch, detach, unless};
 use crate::store::{absolute, invalid};
 use crate::{
-    CallLimits, Code, ControlClient, Error, GroupId, GroupOptions, Node, NodeOptions, Result,
-    RetryBackoff, Scheduler,
+    CallLimits, Code, Error, GroupId, GroupOptions, Node, NodeOptions, Result, RetryBackoff,
+    Router, Scheduler,
 };
 
 /// How long a process waits for the one that runs the node to answer, or for one to take over.
@@ -96,7 +96,7 @@ impl SharedDirectory {
         let mut pauses = RetryBackoff::default();
         let takeover = client.within(Some(takeover));
         loop {
-            match self.reach(&client.scheduler).await {
+            match self.reach(client).await {
                 Err(error)
                     if self.may_be_takeover(&error)
                         && pauses.wait(&client.scheduler, takeover.left()).await => {}
@@ -124,7 +124,7 @@ impl SharedDirectory {
                     stop.wait().await;
                     break member.stop().await;
                 }
-                Some(Backend::Remote(control)) => {
+                Some(Backend::Attached(control)) => {
                     let _ = unless(stop.wait(), async { control.closed().await }).await;
                     control.close();
                     client.route.interrupt("the process that ran the node has ended");
@@ -137,7 +137,7 @@ impl SharedDirectory {
     }
 
     async fn reach_again(self: &Arc<SharedDirectory>, client: &StoreClient) {
-        let error = match self.reach(&client.scheduler).await {
+        let error = match self.reach(client).await {
             Ok(backend) => return client.route.set(backend),
             Err(error) => error,
         };
@@ -163,22 +163,20 @@ impl SharedDirectory {
         self.options.is_none() && matches!(error.code, Code::Unreachable | Code::GroupNotFound)
     }
 
-    async fn reach(self: &Arc<SharedDirectory>, scheduler: &Scheduler) -> Result<Backend> {
-        let site = self.clone();
-        let connecting = scheduler.clone();
-        let backend = scheduler.spawn_blocking(move || site.connect_or_run(&connecting)).await?;
-        if let Backend::Remote(control) = &backend {
-            let answer = call(control, scheduler, &StoreRequest::Identify, CONNECT_TIMEOUT).await;
-            self.check_identity(content!(answer, StoreAnswer::Identify)?)?;
-        }
-        Ok(backend)
-    }
-
-    fn connect_or_run(&self, scheduler: &Scheduler) -> Result<Backend> {
-        let name = handler_name(self.group_id);
-        let error = match ControlClient::connect(scheduler, &self.directory, &name, CONNECT_TIMEOUT)
-        {
-            Ok(control) => return Ok(Backend::Remote(Arc::new(control))),
+    async fn reach(self: &Arc<SharedDirectory>, client: &StoreClient) -> Result<Backend> {
+        let scheduler = &client.scheduler;
+        // A process that runs the node from its start keeps no router, nor the thread of one.
+        let router = match client.route.router() {
+            Some(router) => router.clone(),
+            None => Arc::new(Router::of_directory(scheduler, self.directory.clone())?),
+        };
+        let error = match router.attach(&handler_name(self.group_id), CONNECT_TIMEOUT).await {
+            Ok(control) => {
+                let answer = call(&control, scheduler, &StoreRequest::Identify, CONNECT_TIMEOUT);
+                self.check_identity(content!(answer.await, StoreAnswer::Identify)?)?;
+                client.route.set_router(router, self.group_id);
+                return Ok(Backend::Attached(Arc::new(control)));
+            }
             Err(error) => error,
         };
         let no_store = |code| {
@@ -191,7 +189,10 @@ impl SharedDirectory {
             Error::rejected(code, message)
         };
         match (error.code, &self.options) {
-            (Code::Unreachable, Some((node, group))) => run(node, group).map(Backend::Local),
+            (Code::Unreachable, Some(options)) => {
+                let (node, group) = options.clone();
+                scheduler.spawn_blocking(move || run(&node, &group)).await.map(Backend::Local)
+            }
             (Code::NotFound, Some(_)) => Err(no_store(Code::DirectoryInUse)),
             (Code::NotFound, None) => Err(no_store(Code::GroupNotFound)),
             _ => Err(error),
