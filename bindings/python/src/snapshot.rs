@@ -73,11 +73,6 @@ impl NativeWriter {
         self.is_comparison
     }
 
-    /// The group's feature level, or 0 if it is not known.
-    fn feature_level(&self, py: Python<'_>) -> u64 {
-        py.detach(|| self.writer.lock().feature_level()).unwrap_or(0)
-    }
-
     /// Says that a folder follows, whose files have these lengths.
     fn announce_files(&self, py: Python<'_>, lengths: Vec<u64>) -> PyResult<()> {
         py.detach(|| self.writer.lock().announce_files(&lengths)).map_err(raised)

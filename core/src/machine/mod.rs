@@ -305,13 +305,6 @@ pub trait SnapshotWriter: Write + Send {
         false
     }
 
-    /// The group's feature level, if this saves a prepared snapshot. It tells the library's own
-    /// state machines which of their formats all members read.
-    #[doc(hidden)]
-    fn feature_level(&self) -> Option<u64> {
-        None
-    }
-
     /// Says that a folder follows, whose files have these lengths in bytes. Fails if its receiver
     /// has no room for them.
     #[doc(hidden)]

@@ -349,8 +349,7 @@ class DatabaseClient(AnyDatabase):
     """Experimental: proposes commands to a SqliteStateMachine and queries it, from any process.
 
     Every method may be called from any thread, and has the retries, results and errors of that of
-    a Database. Each command is preceded by a small query. A member of 1.0.0-rc.1 answers none, so
-    a call that reaches one fails with Code.UNSUPPORTED.
+    a Database. Each command is preceded by a small query.
 
     Args:
         client: From `Client.connect`, `Client.attach` or `Node.client`. You close it.
