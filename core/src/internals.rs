@@ -17,7 +17,7 @@ pub use crate::types::{cancellation, chain, error, ids, message, report, secret,
 // A private module cannot be re-exported, so each gets a public one with its public items.
 
 pub mod control {
-    pub use crate::client::{ControlClient, ControlSession, Endpoints, Network};
+    pub use crate::client::{ControlSession, Endpoints, Network};
     pub use crate::control::messages::*;
     pub use crate::runtime::ClientFitness;
 }

@@ -14,8 +14,7 @@ use crate::runtime::{
     BatchCompletion, Call, Callback, GroupHandle, LoopCommand, NodeHandle, PendingQuery, Timers,
 };
 use crate::task::canceller::CallLimits;
-use crate::task::pending::CallTarget;
-use crate::task::pending::{Pending, WaitMode};
+use crate::task::pending::{CallTarget, Pending, WaitMode};
 use crate::task::scheduler::Scheduler;
 use crate::types::change::Change;
 use crate::types::charter::Generation;

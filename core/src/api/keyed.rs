@@ -89,7 +89,7 @@ impl MemberCall {
         if self.attempts.may_have_effect() {
             return self.call.key();
         }
-        self.call.begin_after(&self.attempts, self.group.handle.applied_index());
+        self.call.begin_after(self.group.handle.applied_index());
         EntryKey { begun_after: 0, ..self.call.key() }
     }
 

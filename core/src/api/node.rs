@@ -161,6 +161,13 @@ impl Node {
     }
 
     internal! {
+        /// Has a router of its directory reach it without the socket.
+        fn serve_router(&self, router: &Router) {
+            router.adopt(server::own_node(self.inner.handle.clone()));
+        }
+    }
+
+    internal! {
         /// A client of any cluster, which shares the threads of this node.
         fn router(&self, endpoints: Endpoints, network: Box<dyn Network>) -> Result<Router> {
             let poller = self.inner.handle.control().poller().clone();

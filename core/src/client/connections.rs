@@ -278,8 +278,27 @@ impl Connections {
                 (node, address.clone(), channel)
             }
         };
+        self.keep(node, address, advertised_address, channel)
+    }
+
+    /// The first given address leads to this node from now on.
+    pub fn adopt(&self, own: OwnNode) {
+        let identity = own.handle.identity();
+        let node = PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation };
+        self.renew();
+        // It fails only if the client is closed.
+        let _ = self.keep(node, self.given[0].clone(), self.given[0].clone(), Channel::Own(own));
+    }
+
+    fn keep(
+        &self,
+        node: PeerIdentity,
+        met_at: String,
+        advertised_address: String,
+        channel: Channel,
+    ) -> Result<PeerIdentity> {
         let probed_at = Mutex::new(self.scheduler.now());
-        let new = NodeConnection { node, met_at: address, advertised_address, channel, probed_at };
+        let new = NodeConnection { node, met_at, advertised_address, channel, probed_at };
         let mut open = self.open.lock();
         let open = open.as_mut().ok_or_else(closed)?;
         open.retain(|it| it.takes_calls());

@@ -415,7 +415,7 @@ async fn repeat_keyed(
     loop {
         let attempt = async {
             if !attempts.may_have_effect() {
-                call.begin_after(&attempts, router.committed_index(&routed_call).await?);
+                call.begin_after(router.committed_index(&routed_call).await?);
             }
             let key = call.key();
             let request = || ProposalRequest { key: Some(key), ..request.clone() };

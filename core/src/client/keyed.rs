@@ -36,11 +36,7 @@ impl KeyedCall {
     }
 
     /// Notes a committed index before an attempt. After an unknown outcome it is too late for that.
-    pub fn begin_after(&mut self, attempts: &Attempts, index: Index) {
-        assert!(
-            !attempts.may_have_effect(),
-            "the index precedes every attempt that may be applied"
-        );
+    pub fn begin_after(&mut self, index: Index) {
         self.key.begun_after = index.max(1);
     }
 

@@ -181,16 +181,16 @@ impl Router {
                     Err(error) if error.code == Code::Busy && !self.left(busy_until).is_zero() => {}
                     connected => return connected.map(drop),
                 }
-                self.sleep(CONNECT_PAUSE).await?;
+                self.0.sleep(CONNECT_PAUSE).await?;
             }
         };
         let end = self.end_after(timeout);
         let late = async {
             while self.left(end) > WARNING_INTERVAL {
-                self.sleep(WARNING_INTERVAL).await?;
+                self.0.sleep(WARNING_INTERVAL).await?;
                 tracing::warn!("a client still waits for a node to answer: {last_errors}");
             }
-            self.sleep(self.left(end)).await?;
+            self.0.sleep(self.left(end)).await?;
             Err(Error::rejected(Code::Unreachable, format!("no node has answered: {last_errors}")))
         };
         first(connect, late).await
@@ -232,11 +232,15 @@ impl Router {
         first(attach, expire(self.scheduler(), timeout, not_accepted())).await
     }
 
+    /// This process has taken over the node of its directory, which may have no socket.
+    pub(crate) fn adopt(&self, node: OwnNode) {
+        self.0.connections.adopt(node);
+    }
+
     /// Asks the node of its directory for the [number](Router::history) of the group's history.
     ///
     /// **Errors**: those of [`Router::call`].
     pub async fn find_history(&self, group_id: GroupId, timeout: Duration) -> Result<u64> {
-        self.0.connections.reach_given().await?;
         let history = &OnceLock::new();
         let end = self.end_after(timeout);
         Ok(self.find(&RoutedCall { group_id, end, kind: CallKind::Read, history }).await?.0)
@@ -280,11 +284,6 @@ impl Router {
 
     pub(crate) fn left(&self, end: Instant) -> Duration {
         end.saturating_duration_since(self.scheduler().now())
-    }
-
-    /// **Errors**: `Closed`.
-    pub(crate) async fn sleep(&self, length: Duration) -> Result<()> {
-        self.0.sleep(length).await
     }
 
     pub(crate) async fn attempt(
@@ -362,7 +361,7 @@ impl Router {
     async fn find(&self, routed_call: &RoutedCall<'_>) -> Result<(u64, Arc<FoundMember>)> {
         let group_id = routed_call.group_id;
         let late = async {
-            self.sleep(self.left(routed_call.end)).await?;
+            self.0.sleep(self.left(routed_call.end)).await?;
             let last_errors = self.0.last_errors.lock().get(&group_id).cloned().unwrap_or_default();
             let message = format!("no member of group {group_id} was found in time: {last_errors}");
             Err(Error::rejected(Code::Timeout, message))
@@ -385,7 +384,7 @@ impl Router {
         let unfit = || Error::rejected(Code::NoLeader, format!("it cannot serve group {group_id}"));
         let problem = member.problem.clone().unwrap_or_else(unfit);
         let message = redacted(format!("no member of group {group_id} serves: {last_errors}"));
-        Err(Error { message, ..problem })
+        Err(of_member(Error { message, ..problem }))
     }
 
     /// Returns `None` if the member is no longer what the search has found, and has done nothing.
@@ -476,11 +475,7 @@ impl Router {
             }
             Ok(ControlAnswer::Bytes(answer)) => Ok(answer),
             Ok(_) => Err(other_version()),
-            // Another member may serve, or another process of that node.
-            Err(error) if matches!(error.code, Code::Closed | Code::Stopped) => {
-                Err(Error { code: Code::Unreachable, ..error })
-            }
-            Err(error) => Err(error),
+            Err(error) => Err(of_member(error)),
         })
     }
 
@@ -492,7 +487,7 @@ impl Router {
         let interval =
             if kind == CallKind::LongPoll { IDLE_PROBE_INTERVAL } else { PROBE_INTERVAL };
         // Most calls end within this one timer.
-        self.sleep(self.left(end).min(interval)).await?;
+        self.0.sleep(self.left(end).min(interval)).await?;
         let probe = async {
             let mut was_cut_off = false;
             loop {
@@ -511,7 +506,7 @@ impl Router {
                     return Ok(());
                 }
                 was_cut_off = is_cut_off;
-                self.sleep(interval).await?;
+                self.0.sleep(interval).await?;
             }
         };
         let late = format!(
@@ -617,6 +612,12 @@ impl RouterState {
         let slept = self.connections.scheduler.sleep(length).await;
         self.connections.check_open().and(slept)
     }
+}
+
+/// A member that stops ends no call: another may serve, or another process of its node.
+fn of_member(error: Error) -> Error {
+    let has_stopped = matches!(error.code, Code::Closed | Code::Stopped);
+    Error { code: if has_stopped { Code::Unreachable } else { error.code }, ..error }
 }
 
 impl Drop for Router {

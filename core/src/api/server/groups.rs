@@ -8,9 +8,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::api::group::Group;
-use crate::control::messages::GroupHistory;
 use crate::control::messages::{
-    GroupCall, GroupLocation, HistoryLocation, ProposalAnswer, ProposalRequest, encode, retired,
+    GroupCall, GroupHistory, GroupLocation, HistoryLocation, ProposalAnswer, ProposalRequest,
+    encode, retired,
 };
 use crate::diagnostics::printable::printable;
 use crate::replica::RECOVERY_TERMS;

@@ -191,7 +191,9 @@ impl SharedDirectory {
         match (error.code, &self.options) {
             (Code::Unreachable, Some(options)) => {
                 let (node, group) = options.clone();
-                scheduler.spawn_blocking(move || run(&node, &group)).await.map(Backend::Local)
+                let member = scheduler.spawn_blocking(move || run(&node, &group)).await?;
+                member.node().serve_router(&router);
+                Ok(Backend::Local(member))
             }
             (Code::NotFound, Some(_)) => Err(no_store(Code::DirectoryInUse)),
             (Code::NotFound, None) => Err(no_store(Code::GroupNotFound)),

@@ -36,6 +36,20 @@ fn when_the_owner_closes_another_takes_over_with_locks_watches_and_keyed_writes(
 }
 
 #[test]
+fn a_process_that_takes_over_serves_itself_although_it_cannot_create_the_socket() {
+    let folder = Folder::new();
+    let owner = alone(&folder);
+    let worker = alone(&folder);
+    worker.put("key", "value").wait().unwrap();
+    let socket = folder.node(1).join("control");
+    std::fs::remove_file(&socket).unwrap();
+    std::fs::create_dir_all(socket.join("obstacle")).unwrap();
+    owner.close().wait().unwrap();
+    assert_eq!(text(&worker, "key").unwrap(), "value");
+    assert!(worker.group().is_ok());
+}
+
+#[test]
 fn a_directory_is_shared_only_as_the_same_node_and_the_same_store() {
     let folder = Folder::new();
     let attach = |group_id| Store::attach(folder.node(1), group_id);
