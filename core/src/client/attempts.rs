@@ -62,6 +62,10 @@ impl RetryScope {
             // A rejection says that the call's key may have expired.
             OutcomeLost => error.outcome == Outcome::Unknown,
             Busy if error.outcome == Outcome::Unknown => true,
+            // The next attempt shows whether the group has stopped for good.
+            Closed | Stopped | Removed if error.outcome == Outcome::Unknown => {
+                self != RetryScope::Elections
+            }
             Busy | Forming | MembershipBusy | ResourceExhausted => self != RetryScope::Elections,
             NoSpace | QuotaExceeded => self == RetryScope::Shortages,
             // Every member would answer alike.

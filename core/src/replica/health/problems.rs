@@ -333,8 +333,8 @@ impl<C> Diagnosis<'_, C> {
         }
     }
 
-    /// Whether the stop of an old server could now cost the majority. Where no vote moves by itself,
-    /// a new node waits until it has once seen the group with all of its servers.
+    /// Whether the stop of an old server could now cost the majority. Where no vote moves by
+    /// itself, a new node waits until it has once seen the group with all of its servers.
     pub(super) fn is_joining(&self, roster: &Roster<'_>) -> bool {
         let membership = roster.membership();
         let Some(own) = roster.own_member() else { return true };

@@ -86,10 +86,10 @@ impl<C> ChangeHandler<'_, C> {
     /// leader.
     pub fn serve_joiners(&mut self) {
         let membership = self.members.membership();
-        let has_learner = membership.members.iter().any(|it| !it.is_or_becomes_voter());
-        let Some(since) = self.members.peers().leads_since().filter(|_| has_learner) else {
+        let Some(since) = self.members.peers().leads_since() else { return };
+        if membership.members.iter().all(MemberRecord::is_or_becomes_voter) {
             return;
-        };
+        }
         let steps = self.joiners_change(since);
         if !steps.is_empty() && !self.cx.is_witness() {
             self.decide(steps);
