@@ -155,7 +155,8 @@ fn a_store_returns_to_an_index_and_an_older_formation_that_went_further_is_shown
     site.back_up("first");
     site.store().put("key", "wanted").wait().unwrap();
     let index = site.store().group().unwrap().status().unwrap().applied_index;
-    for _ in 0..10 {
+    // More than the next formation appends before its first backup, even with some elections.
+    for _ in 0..100 {
         site.store().put("key", "mistake").wait().unwrap();
     }
     let last = site.back_up("mistake");
