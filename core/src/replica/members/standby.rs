@@ -34,7 +34,7 @@ pub fn is_joiner(reports: &Reports<'_>, member: RaftId) -> bool {
     reports.report_of(member).is_some_and(|report| report.wants_vote)
 }
 
-/// A mild impairment leaves a joiner ready, so it must not keep that from its vote.
+/// A joiner with a mild impairment is ready, so it must be able to take a vote.
 fn can_take_vote(reports: &Reports<'_>, member: &MemberRecord) -> bool {
     let id = member.raft_id();
     !member.is_or_becomes_voter()
