@@ -37,7 +37,7 @@ example      = $(CC) $(CFLAGS) -std=c23 -Wall -Wextra -pedantic -Werror -Iinclud
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv cache sql \
-        bench bench-instructions bench-compare bench-groups bench-snapshots bench-store bench-languages \
+        bench bench-instructions bench-compare bench-groups bench-snapshots bench-store bench-interfaces \
         generate docs docs-pages dist install clean
 
 help: ## list the targets
@@ -149,9 +149,10 @@ bench-store: raftctl ## fill a store on disk with 8 GiB, and restart it: ARGS="-
 	@bindings/python/stage $(PROFILE)
 	@PYTHONPATH=target/python target/venv/bin/python -B tests/bench/store_on_disk.py $(BUILD)/raftctl $(ARGS)
 
-bench-languages: ## the throughput of every language, compared with Rust: ARGS="--seconds 1"
-	@.ci/setup conformance
-	@$(CONFORMANCE) bench
+bench-interfaces: ## each feature through each interface, beside Rust and peers: ARGS="--features store"
+	@.ci/setup bench-interfaces
+	@$(CONFORMANCE) bench-members
+	@PYTHONPATH=target/python target/venv/bin/python -B tests/bench/interfaces/run.py $(BUILD) $(ARGS)
 
 generate: ## write all generated files: see docs/internals/interface.md
 	@.ci/setup generate

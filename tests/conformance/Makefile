@@ -14,16 +14,16 @@ export CARGO_TARGET_DIR := $(abspath $(TARGET))
 export PATH := $(CARGO_TARGET_DIR)/tools/bin:$(PATH)
 CARGO_BUILD := cargo build --locked --profile $(PROFILE)
 
-.PHONY: all scenarios exit-matrix bench rust-member examples $(ALL) always
+.PHONY: all scenarios exit-matrix bench-members examples $(ALL) always
 
 all: $(or $(DRIVERS),$(ALL))
 	$(CARGO_BUILD) -p libraft-conformance
 
-scenarios exit-matrix bench: all
+scenarios exit-matrix: all
 	@cd $(ROOT) && exec target/$(FOLDER)/conformance $@ --profile $(PROFILE) $(DRIVERS:%=--driver %) $(ARGS)
 
-bench: rust-member
-rust-member:
+# For `make bench-interfaces`.
+bench-members: $(BUILD)/bench-c $(BUILD)/bench-cpp python node java
 	$(CARGO_BUILD) -p libraft-bench
 
 # For `make demo-mixed`.
@@ -49,8 +49,10 @@ java:
 c cpp cpp-noexcept: %: $(BUILD)/driver-%
 
 $(BUILD)/driver-c: drivers/c/*
-$(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept: drivers/cpp/* drivers/c/crc32.h
+$(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept: drivers/cpp/*
 $(BUILD)/driver-cpp-noexcept: CXXFLAGS += -fno-exceptions -fno-rtti
+$(BUILD)/bench-c: $(ROOT)/tests/bench/interfaces/member.c
+$(BUILD)/bench-cpp: $(ROOT)/tests/bench/interfaces/member.cpp
 $(BUILD)/kv-c: $(ROOT)/examples/c/kv.c $(ROOT)/examples/c/server.*
 $(BUILD)/kv-cpp: $(ROOT)/examples/cpp/kv.cpp
 
@@ -59,10 +61,10 @@ LIBRARY := $(BUILD)/libraft.a $(ROOT)/include/*.h* $(ROOT)/include/libraft/*
 LINK = $(if $(PROFILE:dev=),-O2) -g1 -Wall -Wextra -pedantic -Werror -Wshadow -Wconversion \
     -I$(ROOT)/include $(filter %.c %.cpp,$^) $(BUILD)/libraft.a -pthread -ldl -lm -o $@.new && mv $@.new $@
 
-$(BUILD)/driver-c $(BUILD)/kv-c: $(LIBRARY)
+$(BUILD)/driver-c $(BUILD)/kv-c $(BUILD)/bench-c: $(LIBRARY)
 	@$(CC) -std=c23 $(CFLAGS) $(LINK)
 
-$(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept $(BUILD)/kv-cpp: $(LIBRARY)
+$(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept $(BUILD)/kv-cpp $(BUILD)/bench-cpp: $(LIBRARY)
 	@$(CXX) -std=c++23 $(CXXFLAGS) $(LINK)
 
 $(BUILD)/libraft.a: always

@@ -58,6 +58,10 @@ impl StateMachine for Counter {
         Ok(counts(first, self.count).collect())
     }
 
+    fn query(&self, _data: &[u8]) -> MachineResult<Bytes> {
+        Ok(Bytes::copy_from_slice(&self.count.to_le_bytes()))
+    }
+
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let saved = writer.write_all(&self.count.to_le_bytes());
         Ok(saved?)
@@ -136,8 +140,8 @@ pub fn run(arguments: &[String]) -> CliResult<()> {
     })
 }
 
-/// Runs a member with any state machine. `of_machine` answers the commands that depend on it.
-pub fn serve(
+/// `of_machine` answers the commands that depend on the state machine.
+fn serve(
     arguments: &[String],
     machine: Machine,
     of_machine: impl Fn(&str) -> Option<String>,

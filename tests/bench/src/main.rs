@@ -1,8 +1,8 @@
 //! The benchmarks that only the project needs: see docs/internals/benchmarks.md.
 
-mod checksum;
 mod compare;
 mod groups;
+mod member;
 mod memory;
 mod snapshots;
 
@@ -32,6 +32,9 @@ enum Command {
         /// The size of the state
         #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
         state_mib: u64,
+        /// Only time one transfer and one backup, beside a direct write
+        #[arg(long)]
+        brief: bool,
     },
     /// Measure what many idle groups cost, and how soon they serve after a failure
     Groups {
@@ -53,7 +56,7 @@ enum Command {
     #[command(hide = true)]
     GroupsNode { node_id: u64, listen_address: String, directory: PathBuf },
     #[command(hide = true)]
-    ChecksumMember { arguments: Vec<String> },
+    Member(member::MemberOptions),
     /// Runs as raftctl, whose program the tests of this package cannot ask cargo for
     #[command(hide = true)]
     Raftctl {
@@ -65,12 +68,15 @@ enum Command {
 fn main() -> Outcome<ExitCode> {
     match Command::parse() {
         Command::Compare(options) => compare::run(&options),
-        Command::Snapshots { directory, state_mib } => snapshots::run(&directory, state_mib),
+        Command::Snapshots { directory, state_mib, brief: true } => {
+            snapshots::run_briefly(&directory, state_mib)
+        }
+        Command::Snapshots { directory, state_mib, .. } => snapshots::run(&directory, state_mib),
         Command::Groups { directory, groups, rows } => groups::run(&directory, groups, &rows),
         Command::GroupsNode { node_id, listen_address, directory } => {
             groups::node::run_node(node_id, listen_address, &directory)
         }
-        Command::ChecksumMember { arguments } => checksum::run_member(&arguments),
+        Command::Member(options) => member::run(&options),
         Command::Raftctl { arguments } => {
             return Ok(raftctl::main(["raftctl".into()].into_iter().chain(arguments)));
         }

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use libraft::internals::disk::FileSystem;
+use libraft::internals::disk::{DirectWriter, Disk, FileSystem, OpenMode};
 use libraft::internals::snapshot::DirectoryStorage;
 use libraft::machine::{
     AppliedEntry, Machine, MachineResult, OnDiskStateMachine, SnapshotReader, SnapshotWriter,
@@ -100,6 +100,57 @@ pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
         println!("{what}: {written:.1} MiB written, {:.2} s", seconds.as_secs_f64());
     }
     Ok(())
+}
+
+/// For `make bench-interfaces`: a transfer of a random state, and a backup of half as much text,
+/// each as a multiple of the time of a direct write and sync of its size.
+pub fn run_briefly(directory: &Path, state_mib: u64) -> Outcome<()> {
+    let show = |what: &str, mib: u64, time: Duration, folder: &Path| -> Outcome<()> {
+        let floors: Outcome<_> = (0..3).map(|_| direct_write_seconds(folder, mib)).collect();
+        let seconds = time.as_secs_f64();
+        println!("{what}, {mib} MiB: {seconds:.2} s ({:.1})", seconds / median(floors?));
+        Ok(())
+    };
+    let state_bytes = state_mib as usize * MIB;
+    {
+        let folder = Folder::on_disk(directory)?;
+        let leader = Member::with_state(folder.path(), 1, Pages::new(state_bytes), None)?;
+        leader.change_page(0)?;
+        leader.take_snapshot()?;
+        let member = Member::open(folder.path(), 2, 0, None)?;
+        let begun = Instant::now();
+        leader.add(2, &member.address)?;
+        member.wait_ready()?;
+        let restored = begun.elapsed();
+        let arrived = *member.times.first_restore.get().ok_or("no snapshot was sent")? - begun;
+        show("a snapshot is on the disk of a new member", state_mib, arrived, folder.path())?;
+        show("that member has restored it", state_mib, restored, folder.path())?;
+    }
+    let folder = Folder::on_disk(directory)?;
+    let leader = Member::with_state(folder.path(), 1, Pages::of_text(state_bytes / 2), None)?;
+    leader.change_page(0)?;
+    leader.take_snapshot()?;
+    let archive: Arc<dyn Storage> = Arc::new(DirectoryStorage::at(folder.path().join("archive"))?);
+    let begun = Instant::now();
+    leader.back_up(&archive)?;
+    show("a backup of text", state_mib / 2, begun.elapsed(), folder.path())
+}
+
+fn direct_write_seconds(folder: &Path, mib: u64) -> Outcome<f64> {
+    let disk = FileSystem::new(folder.to_path_buf());
+    let path = Path::new("direct");
+    let file = disk.open(path, OpenMode::CreateNew)?;
+    // This also commits the deletion of earlier data, which is not to be measured.
+    file.sync()?;
+    let mut writer = DirectWriter::default();
+    writer.attach(&disk, path, &*file);
+    let part = vec![0x5a; MIB];
+    let begun = Instant::now();
+    writer.write(&*file, (0..mib).map(|_| &part[..]), mib as usize * MIB, 0)?;
+    file.sync()?;
+    let seconds = begun.elapsed().as_secs_f64();
+    disk.delete(path)?;
+    Ok(seconds)
 }
 
 /// Measures the cost of snapshots for an on-disk state machine that syncs its own state, where they
@@ -311,6 +362,17 @@ impl Member {
         state_bytes: usize,
         relay: Option<&Relay>,
     ) -> Outcome<Member> {
+        // The others begin empty, as a new process does.
+        let pages = Pages::new(if node_id == 1 { state_bytes } else { 0 });
+        Member::with_state(folder, node_id, pages, relay)
+    }
+
+    fn with_state(
+        folder: &Path,
+        node_id: u64,
+        pages: Pages,
+        relay: Option<&Relay>,
+    ) -> Outcome<Member> {
         let listen_address = address(node_id);
         let address = relay.map_or(&listen_address, |relay| &relay.address).clone();
         if let Some(relay) = relay {
@@ -340,8 +402,6 @@ impl Member {
             formed.wait_ready(PATIENCE).wait()?;
             formed.stop().wait()?;
         }
-        // The others begin empty, as a new process does.
-        let pages = Pages::new(if node_id == 1 { state_bytes } else { 0 });
         let times = pages.times.clone();
         let group = node.start_group(options, pages)?;
         if node_id == 1 {
@@ -403,6 +463,18 @@ impl Pages {
         let mut pages = Pages { state: vec![0; bytes], changes: 0, times: Arc::default() };
         for page in 0..(bytes / PAGE_BYTES) as u64 {
             pages.fill(page, page);
+        }
+        pages
+    }
+
+    /// Words of a vocabulary of 4,096, in random order.
+    fn of_text(bytes: usize) -> Pages {
+        let mut pages = Pages::new(bytes);
+        let letters = Vec::from_iter(pages.state.iter().take(8 << 12).map(|it| b'a' + it % 26));
+        let words = letters.as_chunks::<8>().0;
+        for place in pages.state.as_chunks_mut::<8>().0 {
+            *place = words[u64::from_le_bytes(*place) as usize % words.len()];
+            place[7] = b' ';
         }
         pages
     }

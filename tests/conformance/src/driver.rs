@@ -21,8 +21,6 @@ pub struct Driver {
     /// The language that the driver reports, if it is not the driver's name. Two drivers may have
     /// the same language.
     pub language: Option<String>,
-    /// The benchmark member, if it is a separate program.
-    pub bench: Option<Vec<String>>,
     /// Misuses that the language's compiler rejects.
     pub impossible: Vec<String>,
     /// A text that every stack trace of the language contains, if the language has stack traces.
@@ -37,7 +35,6 @@ impl Driver {
             example: Some(words(&mut table, "example")?).filter(|example| !example.is_empty()),
             runtime: words(&mut table, "runtime")?.concat(),
             language: Some(words(&mut table, "language")?.concat()).filter(|name| !name.is_empty()),
-            bench: Some(words(&mut table, "bench")?).filter(|bench| !bench.is_empty()),
             impossible: words(&mut table, "impossible")?,
             trace: words(&mut table, "trace")?.concat(),
         };
@@ -88,8 +85,7 @@ pub fn read(path: &Path, profile: &str, only: &[String]) -> Outcome<Vec<Driver>>
     let root = std::env::current_dir()?.to_string_lossy().into_owned();
     let build = build_folder(profile);
     for driver in &mut drivers {
-        let others = [&mut driver.bench, &mut driver.example].into_iter().flatten();
-        for word in others.chain([&mut driver.command]).flatten() {
+        for word in driver.example.iter_mut().chain([&mut driver.command]).flatten() {
             *word = word.replace("{build}", &build).replace("{root}", &root);
         }
     }

@@ -4,13 +4,11 @@
 //!     conformance scenarios     every scenario in every language [--scenario NAME ...] [--accept]
 //!     conformance exit-matrix   [--case NAME ...] [--repetitions N] [--limit-seconds N]
 //!     conformance demo          the demo, with the example of every language as one cluster
-//!     conformance bench         languages against Rust [--seconds N]
 //!
 //! Common options: [--profile dev] [--driver NAME ...] [--jobs N]
 //! [--drivers-file tests/conformance/drivers.toml]. `--accept` writes the results to the committed
 //! table.
 
-mod bench;
 mod cluster;
 mod driver;
 mod exit_matrix;
@@ -31,7 +29,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bench::Bench;
 use exit_matrix::ExitMatrix;
 use suite::Suite;
 
@@ -50,8 +47,6 @@ struct Options {
     repetitions: usize,
     /// How long a program may take to exit.
     limit: Duration,
-    /// How long each measurement takes.
-    seconds: f64,
 }
 
 fn main() -> ExitCode {
@@ -61,7 +56,6 @@ fn main() -> ExitCode {
             "scenarios" => run_scenarios(&options),
             "exit-matrix" => run_exit_matrix(&options),
             "demo" => run_demo(&options),
-            "bench" => run_bench(&options),
             _ => Err(format!("'{verb}' is not known").into()),
         }),
         None => Err("what is to be done?".into()),
@@ -87,7 +81,6 @@ fn parse(arguments: &[String]) -> Outcome<Options> {
         accept: false,
         repetitions: 1,
         limit: Duration::from_secs(5),
-        seconds: 2.0,
     };
     let mut rest = arguments.iter();
     while let Some(name) = rest.next() {
@@ -104,7 +97,6 @@ fn parse(arguments: &[String]) -> Outcome<Options> {
             "--case" => options.cases.push(value.clone()),
             "--repetitions" => options.repetitions = value.parse()?,
             "--limit-seconds" => options.limit = Duration::from_secs(value.parse()?),
-            "--seconds" => options.seconds = value.parse()?,
             "--jobs" => options.jobs = value.parse()?,
             _ => return Err(format!("{name} is not an option").into()),
         }
@@ -176,15 +168,6 @@ fn run_demo(options: &Options) -> Outcome<bool> {
         command.args(["--kv", &example.join(" ")]);
     }
     Err(command.args(["--source", ".", "--work", "target/demo"]).exec().into())
-}
-
-fn run_bench(options: &Options) -> Outcome<bool> {
-    let folder = fresh_folder()?;
-    let bench =
-        Bench { drivers: drivers(options)?, seconds: options.seconds, folder: folder.clone() };
-    let measured = bench.run();
-    std::fs::remove_dir_all(&folder)?;
-    measured.map(|()| true)
 }
 
 /// A folder that only this run uses.

@@ -32,9 +32,6 @@ int main(int argc, char **argv) {
   if (argc == 4 && strcmp(argv[1], "exit") == 0) {
     return run_exit(argv[2], argv[3]);
   }
-  if (argc == 4 && strcmp(argv[1], "bench-member") == 0) {
-    return run_bench_member(strtoull(argv[2], NULL, 10), argv[3]);
-  }
-  fputs("usage: driver-c [exit CASE DIRECTORY | bench-member ID DIRECTORY]\n", stderr);
+  fputs("usage: driver-c [exit CASE DIRECTORY]\n", stderr);
   return 2;
 }

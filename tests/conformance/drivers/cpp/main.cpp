@@ -38,9 +38,6 @@ int main(int argc, char **argv) {
   if (mode == "exit" && argc == 4) {
     return driver::run_exit(argv[2], argv[3]);
   }
-  if (mode == "bench-member" && argc == 4) {
-    return driver::run_bench_member(std::strtoull(argv[2], nullptr, 10), argv[3]);
-  }
-  std::fputs("usage: driver [exit CASE DIRECTORY | bench-member ID DIRECTORY]\n", stderr);
+  std::fputs("usage: driver [exit CASE DIRECTORY]\n", stderr);
   return 2;
 }

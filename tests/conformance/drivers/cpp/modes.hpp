@@ -2,16 +2,12 @@
 #ifndef DRIVER_MODES_HPP
 #define DRIVER_MODES_HPP
 
-#include <cstdint>
 #include <string>
 
 namespace driver {
 
 /// One case of the exit matrix. Returns the exit code of the program.
 int run_exit(const std::string &name, const std::string &directory);
-
-/// A member of the benchmark's cluster.
-int run_bench_member(std::uint64_t node_id, const std::string &directory);
 
 }  // namespace driver
 

@@ -17,14 +17,10 @@ public final class Driver {
     public static void main(String[] arguments) throws Exception {
         if (arguments.length == 3 && arguments[0].equals("exit")) {
             ExitCase.run(arguments[1], Path.of(arguments[2]));
-        } else if (arguments.length == 3 && arguments[0].equals("bench-member")) {
-            BenchMember.run(Long.parseLong(arguments[1]), Path.of(arguments[2]));
         } else if (arguments.length == 0) {
             serve();
         } else {
-            System.err.println(
-                    "usage: driver | driver exit CASE DIRECTORY | driver bench-member ID"
-                            + " DIRECTORY");
+            System.err.println("usage: driver | driver exit CASE DIRECTORY");
             System.err.println("not: " + Arrays.toString(arguments));
             System.exit(2);
         }

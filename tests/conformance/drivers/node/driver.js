@@ -5,7 +5,6 @@
 const { createInterface } = require('node:readline');
 const { setImmediate: nextTurn } = require('node:timers/promises');
 const { Host } = require('./host.js');
-const { benchMember } = require('./bench.js');
 const { exitCase } = require('./exit.js');
 const { answer, hex, parse, printLine } = require('./line.js');
 
@@ -32,9 +31,7 @@ if (mode === undefined) {
   void serve();
 } else if (mode === 'exit' && rest.length === 2) {
   exitCase(...rest);
-} else if (mode === 'bench-member' && rest.length === 2) {
-  void benchMember(...rest);
 } else {
-  console.error('usage: driver.js [exit CASE DIRECTORY | bench-member ID DIRECTORY]');
+  console.error('usage: driver.js [exit CASE DIRECTORY]');
   process.exit(2);
 }

@@ -3,7 +3,6 @@
 
 driver.py                          the line protocol
 driver.py exit CASE DIRECTORY      a case of the exit matrix
-driver.py bench-member ID DIR      a member of the benchmark's cluster
 """
 
 import asyncio
@@ -483,10 +482,6 @@ def main() -> None:
             import exits
 
             exits.run(case, directory)
-        case ["bench-member", node_id, directory]:
-            import bench
-
-            bench.run(int(node_id), directory)
         case _:
             sys.exit(__doc__)
 
