@@ -17,6 +17,7 @@ use crate::types::ids::{GroupId, Index, Term, Uuid};
 
 mod archive;
 mod baseline;
+mod compression;
 mod increment;
 mod listing;
 mod manifest;

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::compression::{self, CompressionQueue, Helper};
 use super::names::BackupPath;
 use super::{Archive, Backup, BackupBaseline, BackupManifest, BackupOrigin, ChainTip};
 use crate::deliberate::{Bug, is_on};
@@ -42,6 +43,8 @@ pub(crate) struct BackupWriter {
     blocks: Vec<Block>,
     stream_bytes: u64,
     compresses: bool,
+    /// Blocks that count as present, and are not put yet.
+    queue: CompressionQueue,
     /// The size in the archive of the blocks that it has put.
     written_bytes: u64,
 }
@@ -77,6 +80,7 @@ impl BackupWriter {
             blocks: Vec::new(),
             stream_bytes: 0,
             compresses,
+            queue: CompressionQueue::new(Box::new(drop)),
             written_bytes: 0,
         })
     }
@@ -84,6 +88,11 @@ impl BackupWriter {
     /// Notes the CRC of the state's last entry, without which another leader begins a new chain.
     pub(crate) fn set_last_entry_crc(&mut self, crc: u32) {
         self.last_entry_crc = Some(crc);
+    }
+
+    /// Lets other threads compress. Call it before the first block.
+    pub(crate) fn helped_by(self, helper: Helper) -> BackupWriter {
+        BackupWriter { queue: CompressionQueue::new(helper), ..self }
     }
 
     /// Where the increments that follow this state go.
@@ -115,12 +124,28 @@ impl BackupWriter {
 
     fn put(&mut self, block: Block, content: &[u8]) -> Result<()> {
         self.add(block)?;
-        let frame = if self.compresses { compress(content) } else { None };
-        let object = frame.as_deref().map_or(content, Vec::as_slice);
-        let objects = self.archive().objects(self.path.chain)?;
-        objects.put_block(&block.hash, object)?;
-        let name = objects.block_name(&block.hash);
+        let name = self.archive().objects(self.path.chain)?.block_name(&block.hash);
         self.present.insert(name);
+        if self.compresses && content.len() >= compression::BLOCK_BYTES_MIN {
+            self.queue.push(block.hash, content);
+            return self.put_queued_while(CompressionQueue::is_full);
+        }
+        let frame = if self.compresses { compress(content) } else { None };
+        self.put_object(&block.hash, frame.as_deref().map_or(content, Vec::as_slice))
+    }
+
+    fn put_queued_while(&mut self, is_due: fn(&CompressionQueue) -> bool) -> Result<()> {
+        while is_due(&self.queue)
+            && let Some(block) = self.queue.pop()
+        {
+            (self.proceed)()?;
+            self.put_object(&block.hash, block.object())?;
+        }
+        Ok(())
+    }
+
+    fn put_object(&mut self, hash: &BlockHash, object: &[u8]) -> Result<()> {
+        self.archive().objects(self.path.chain)?.put_block(hash, object)?;
         self.written_bytes += object.len() as u64;
         Ok(())
     }
@@ -128,6 +153,7 @@ impl BackupWriter {
     /// Completes the backup, which is durable on return. `None` if another backup or a removal has
     /// come in between, so that it must begin again.
     pub(crate) fn finish(mut self) -> Result<Option<Backup>> {
+        self.put_queued_while(|_| true)?;
         let blocks = Arc::new(std::mem::take(&mut self.blocks));
         let archive = self.archive();
         let chain = self.path.chain;

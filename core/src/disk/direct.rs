@@ -1,5 +1,5 @@
-//! Writes whole blocks with direct I/O, which saves the copy into the page cache and the write-back
-//! from it.
+//! Writes and reads whole blocks with direct I/O, which saves the copy into the page cache and the
+//! write-back from it.
 
 use std::io;
 use std::ops::Range;
@@ -14,6 +14,8 @@ pub const BLOCK_BYTES: usize = 4096;
 /// The most bytes in one write. From a huge page, the device gets a few large requests instead of
 /// many small ones.
 const BUFFER_BYTES_MAX: usize = HUGE_PAGE_BYTES;
+/// A smaller file is not worth a second descriptor and a buffer.
+const FILE_BYTES_MIN: usize = 256 << 10;
 
 /// Writes to one file at a time, through an aligned buffer. If the file cannot be opened for direct
 /// I/O, it is written through the page cache. Either way, the data is durable only after
@@ -30,9 +32,7 @@ impl DirectWriter {
     /// From now on, `write` is called with `file`, which is open at `path`.
     pub fn attach(&mut self, disk: &dyn Disk, path: &Path, file: &dyn File) {
         self.direct = None;
-        // The name may belong to another file by now.
-        let is_same = |direct: &Arc<dyn File>| matches!((direct.inode(), file.inode()), (Ok(found), Ok(held)) if found == held);
-        self.direct = disk.open(path, OpenMode::Direct).ok().filter(is_same);
+        self.direct = open_direct(disk, path, file);
     }
 
     /// Writes `pieces`, which have `bytes` in all, and then zeros up to the end of a block.
@@ -82,6 +82,68 @@ impl DirectWriter {
     }
 }
 
+/// Writes the whole of `file`, which is new and open at `path`.
+pub fn write_file(disk: &dyn Disk, path: &Path, file: &dyn File, content: &[u8]) -> io::Result<()> {
+    let Some((direct, mut pages)) = for_file(disk, path, file, content.len()) else {
+        return file.write_steadily(content);
+    };
+    let (blocks, rest) = content.split_at(content.len() / BLOCK_BYTES * BLOCK_BYTES);
+    let mut direct = Some(direct);
+    for (offset, part) in (0..).step_by(pages.bytes()).zip(blocks.chunks(pages.bytes())) {
+        let buffer = &mut pages.as_mut_slice()[..part.len()];
+        buffer.copy_from_slice(part);
+        flush(&mut direct, file, buffer, offset)?;
+    }
+    file.write_steadily_at(rest, blocks.len() as u64)
+}
+
+/// Like [`File::read_all`], for a file that is open at `path`, and probably not in the page cache.
+pub fn read_file(
+    disk: &dyn Disk,
+    path: &Path,
+    file: &dyn File,
+    content: &mut Vec<u8>,
+    bytes_max: usize,
+) -> io::Result<bool> {
+    let bytes = usize::try_from(file.len()?).ok().filter(|bytes| *bytes <= bytes_max);
+    let Some(bytes) = bytes else { return Ok(false) };
+    content.clear();
+    if let Some((direct, mut pages)) = for_file(disk, path, file, bytes) {
+        content.reserve_exact(bytes);
+        while bytes - content.len() >= BLOCK_BYTES {
+            let blocks = (bytes - content.len()).min(pages.bytes()) / BLOCK_BYTES;
+            let buffer = &mut pages.as_mut_slice()[..blocks * BLOCK_BYTES];
+            // The read through the page cache reports a failure that lasts.
+            if direct.read_at(buffer, content.len() as u64).ok() != Some(buffer.len()) {
+                break;
+            }
+            content.extend_from_slice(buffer);
+        }
+    }
+    let start = content.len();
+    content.resize(bytes, 0);
+    let read = file.read_at(&mut content[start..], start as u64)?;
+    content.truncate(start + read);
+    Ok(true)
+}
+
+/// `None` if a file of this size is better used through the page cache, or must be.
+fn for_file(
+    disk: &dyn Disk,
+    path: &Path,
+    file: &dyn File,
+    bytes: usize,
+) -> Option<(Arc<dyn File>, Pages)> {
+    let direct = (bytes >= FILE_BYTES_MIN).then(|| open_direct(disk, path, file))??;
+    Some((direct, Pages::map(BUFFER_BYTES_MAX)?))
+}
+
+fn open_direct(disk: &dyn Disk, path: &Path, file: &dyn File) -> Option<Arc<dyn File>> {
+    let direct = disk.open(path, OpenMode::Direct).ok()?;
+    // The name may belong to another file by now.
+    (direct.inode().ok()? == file.inode().ok()?).then_some(direct)
+}
+
 fn flush(
     direct: &mut Option<Arc<dyn File>>,
     file: &dyn File,
@@ -127,6 +189,23 @@ mod tests {
                 (0..blocks * BLOCK_BYTES).map(|at| (at / 7 + blocks) as u8).collect();
             writer.write(&*file, bytes.chunks(1_001), bytes.len(), BLOCK_BYTES as u64).unwrap();
             assert!(content(&*file)[BLOCK_BYTES..] == bytes, "{blocks} blocks");
+        }
+        disk.delete_dir(Path::new("")).unwrap();
+    }
+
+    #[test]
+    fn a_whole_file_has_its_exact_length_and_is_read_back_whatever_its_size() {
+        let disk = disk("whole");
+        let mut read = vec![1; 10];
+        for bytes in [0, 100, FILE_BYTES_MIN, FILE_BYTES_MIN + 1, 2 * BUFFER_BYTES_MAX + 5_000] {
+            let name = bytes.to_string();
+            let path = Path::new(&name);
+            let file = disk.open(path, OpenMode::CreateNew).unwrap();
+            let written = Vec::from_iter((0..bytes).map(|at| (at % 251) as u8));
+            write_file(&disk, path, &*file, &written).unwrap();
+            assert!(read_file(&disk, path, &*file, &mut read, bytes).unwrap());
+            assert!(read == written && content(&*file) == written, "{bytes} bytes");
+            assert_eq!(read_file(&disk, path, &*file, &mut read, 99).unwrap(), bytes == 0);
         }
         disk.delete_dir(Path::new("")).unwrap();
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 mod adapted;
-mod direct;
+pub(crate) mod direct;
 pub mod file_system;
 pub mod memory;
 mod overlay;
@@ -44,8 +44,8 @@ pub enum OpenMode {
     ReadWrite,
     /// For reading and writing; the file must not exist.
     CreateNew,
-    /// For writing aligned blocks with direct I/O; the file must exist. Not every file system
-    /// supports this.
+    /// For aligned blocks, with direct I/O; the file must exist. Not every file system supports
+    /// this.
     Direct,
 }
 

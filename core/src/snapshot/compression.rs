@@ -6,8 +6,8 @@
 use super::block::BlockHash;
 use crate::os::memory::Buffer;
 
-/// Zstandard's default.
-const LEVEL: i32 = 3;
+/// Zstandard's default, 3, is slower than a disk.
+const LEVEL: i32 = 1;
 
 /// Returns a frame that is shorter than `content`, if there is one.
 pub(crate) fn compress(content: &[u8]) -> Option<Buffer> {

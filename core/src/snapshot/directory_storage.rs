@@ -10,7 +10,7 @@ use super::block::{BLOCK_BYTES_MAX, BlockHash};
 use super::compression::unpack;
 use super::files::FILES;
 use super::store::FOLDERS;
-use crate::disk::{AdaptedDisk, Disk, File, FileSystem, OpenMode};
+use crate::disk::{AdaptedDisk, Disk, File, FileSystem, OpenMode, direct};
 use crate::os::lock::Mutex;
 use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
@@ -222,7 +222,7 @@ impl DirectoryStorage {
 
     /// Writes the new file, and renames it to the object's name.
     fn write(&self, new: &Path, file: Arc<dyn File>, path: &Path, content: &[u8]) -> Result<()> {
-        self.on_disk("write", new, file.write_steadily(content))?;
+        self.on_disk("write", new, direct::write_file(&*self.disk, new, &*file, content))?;
         if !self.is_synced_later(path) {
             self.on_disk("sync", new, file.sync())?;
             self.on_disk("close", new, file.close())?;
@@ -293,7 +293,13 @@ impl DirectoryStorage {
     }
 
     fn read_file(&self, path: &Path, file: &dyn File, content: &mut Vec<u8>) -> Result<()> {
-        if self.on_disk("read", path, file.read_all(content, OBJECT_BYTES_MAX))? {
+        // Direct I/O opens a file for writing, which the reader of an archive must not.
+        let fits = if self.is_exclusive {
+            direct::read_file(&*self.disk, path, file, content, OBJECT_BYTES_MAX)
+        } else {
+            file.read_all(content, OBJECT_BYTES_MAX)
+        };
+        if self.on_disk("read", path, fits)? {
             return Ok(());
         }
         let path = self.disk.display(path);

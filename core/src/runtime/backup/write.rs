@@ -196,7 +196,12 @@ impl Backups {
         point: &SnapshotPoint,
         id: Uuid,
     ) -> Result<BackupWriter> {
-        call.writer(&self.cluster, id, self.system.unix_seconds(), point.clone())
+        let writer = call.writer(&self.cluster, id, self.system.unix_seconds(), point.clone())?;
+        let supervisor = self.supervisor.clone();
+        Ok(writer.helped_by(Box::new(move |work| {
+            // Without a thread, the backup does the work itself.
+            let _ = supervisor.try_run(Lane::Compression, "a compression", move |_| work());
+        })))
     }
 
     /// `work` returns `None` if the backup must begin again.

@@ -35,6 +35,8 @@ pub(crate) enum Lane {
     Receive,
     /// Reads and writes archives for the program's calls.
     Backup,
+    /// Compresses the blocks of backups.
+    Compression,
     /// Reads archives for the groups that have not formed.
     Fetch,
     /// Starts the scheduled backups that are due.
@@ -79,6 +81,7 @@ impl Lane {
             Lane::Send => ("libraft-snap-tx", transfers_max),
             Lane::Receive => ("libraft-snap-rx", transfers_max),
             Lane::Backup => ("libraft-backup", 2),
+            Lane::Compression => ("libraft-zstd", 3),
             Lane::Fetch => ("libraft-fetch", STORAGE_CALLS_MAX / 2),
             Lane::Timetable => ("libraft-timer", 1),
             Lane::Schedule => ("libraft-archive", SCHEDULED_JOBS_MAX),
