@@ -2,7 +2,8 @@
 //! limit.
 //!
 //! A job runs in a [`Lane`]: a channel, and a quota of threads that start on demand and exit when
-//! the channel is empty. No thread blocks on a channel, so a simulator runs them as its own tasks.
+//! the channel is empty. Only those that read keys first wait a moment for another job, and not in
+//! a simulator, which so runs all as its own tasks.
 //! A call that blocks its caller's thread is only *watched*. Health and `close` read the table.
 
 use std::borrow::Cow;
@@ -58,6 +59,8 @@ struct LaneQueue {
     sender: Sender<QueuedJob>,
     receiver: Receiver<QueuedJob>,
     thread_count: usize,
+    /// How many of those wait for a job.
+    idle_count: usize,
     progress: Arc<LastProgress>,
 }
 
@@ -278,7 +281,7 @@ impl Supervisor {
         let (name, quota) = lane.threads(self.transfers_max);
         let mut state = self.state.lock();
         let Some(queue) = state.lanes.get_mut(&lane) else { return Ok(()) };
-        if queue.sender.is_empty() || queue.thread_count == quota {
+        if queue.sender.len() <= queue.idle_count || queue.thread_count == quota {
             return Ok(());
         }
         queue.thread_count += 1;
@@ -299,6 +302,10 @@ impl Supervisor {
             for work in receiver.try_iter() {
                 self.perform(work);
             }
+            if let Some(work) = self.await_job(lane, receiver) {
+                self.perform(work);
+                continue;
+            }
             // Jobs are sent under this lock, so none is left without a thread.
             let mut state = self.state.lock();
             if receiver.is_empty() {
@@ -306,6 +313,18 @@ impl Supervisor {
                 return;
             }
         }
+    }
+
+    /// A read of a key takes less time than the start of a thread.
+    fn await_job(&self, lane: Lane, receiver: &Receiver<QueuedJob>) -> Option<QueuedJob> {
+        let idle_time = self.system.idle_time();
+        if lane != Lane::KeyRead || idle_time.is_zero() {
+            return None;
+        }
+        self.state.lock().lane_with_thread(lane).idle_count += 1;
+        let work = receiver.recv_timeout(idle_time).ok();
+        self.state.lock().lane_with_thread(lane).idle_count -= 1;
+        work
     }
 
     /// Runs a job, or drops it if it was cancelled. Either may run the program's code.
@@ -354,16 +373,26 @@ impl SupervisorState {
 
     /// Returns how many threads the lane has left.
     fn release_thread(&mut self, lane: Lane) -> usize {
-        let queue = self.lanes.get_mut(&lane).expect("a lane with a thread is kept");
+        let queue = self.lane_with_thread(lane);
         queue.thread_count -= 1;
         queue.thread_count
+    }
+
+    fn lane_with_thread(&mut self, lane: Lane) -> &mut LaneQueue {
+        self.lanes.get_mut(&lane).expect("a lane with a thread is kept")
     }
 }
 
 impl LaneQueue {
     fn new(now: Instant) -> LaneQueue {
         let (sender, receiver) = unbounded();
-        LaneQueue { sender, receiver, thread_count: 0, progress: Arc::new(LastProgress::new(now)) }
+        LaneQueue {
+            sender,
+            receiver,
+            thread_count: 0,
+            idle_count: 0,
+            progress: Arc::new(LastProgress::new(now)),
+        }
     }
 
     fn push(&self, work: QueuedJob) {

@@ -40,6 +40,10 @@ impl System for ManualSystem {
         signal.wait(Duration::from_millis(1));
     }
 
+    fn idle_time(&self) -> Duration {
+        Duration::from_secs(3600)
+    }
+
     fn join(&self) {
         self.real.join();
     }
@@ -121,4 +125,22 @@ fn a_job_waits_out_a_shortage_of_threads_unless_its_caller_wants_the_error() {
     assert!(supervisor.tick().is_empty());
     drop(ran);
     assert_eq!(has_run.iter().collect::<Vec<_>>(), ["patient"]);
+}
+
+#[test]
+fn a_read_of_a_key_takes_an_idle_thread_and_never_waits_for_a_busy_one() {
+    let (_, supervisor) = supervisor();
+    let threads = || {
+        let state = supervisor.state.lock();
+        let queue = &state.lanes[&Lane::KeyRead];
+        (queue.thread_count, queue.idle_count)
+    };
+    drop(blocked(&supervisor, Lane::KeyRead));
+    while threads() != (1, 1) {
+        std::thread::yield_now();
+    }
+    let _first = blocked(&supervisor, Lane::KeyRead);
+    assert_eq!(threads(), (1, 0));
+    let _second = blocked(&supervisor, Lane::KeyRead);
+    assert_eq!(threads(), (2, 0));
 }

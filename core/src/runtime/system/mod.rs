@@ -61,6 +61,11 @@ pub trait System: Send + Sync {
         signal.wait(most);
     }
 
+    /// How long a thread without work may wait for more, which saves starting another.
+    fn idle_time(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Joins the threads that were started. Their bodies must have returned, or be about to.
     fn join(&self) {}
 }
@@ -128,6 +133,10 @@ impl System for OperatingSystem {
 
     fn sleep(&self, length: Duration) {
         std::thread::sleep(length);
+    }
+
+    fn idle_time(&self) -> Duration {
+        Duration::from_millis(10)
     }
 
     fn join(&self) {

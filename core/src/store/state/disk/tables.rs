@@ -91,7 +91,7 @@ impl Tables {
         cache_bytes: usize,
     ) -> Result<Tables> {
         let open = || {
-            let backend = CheckedPages(file);
+            let backend = CheckedPages::new(file);
             if !is_new && backend.len().is_ok_and(|bytes| bytes == 0) {
                 return Err(redb::Error::Corrupted("it is empty".to_string()));
             }
