@@ -169,13 +169,13 @@ impl Group {
             return self.propose(data);
         }
         let data = data.as_ref();
-        let proposal = Pending::timed(move |limits, callback| {
+        Pending::timed(move |limits, callback| {
+            limits.set_delivery_timers(self.timers());
             if options.has_key() {
                 return self.submit_keyed(data, &options, limits, callback);
             }
             self.submit_proposal(data, limits.timeout, options.expected_term, None, callback)
-        });
-        proposal.completing_on(self.timers())
+        })
     }
 
     /// Makes one attempt of a client's proposal.

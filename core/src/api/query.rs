@@ -12,9 +12,9 @@ use futures_channel::oneshot;
 use super::group::Group;
 use crate::client::{QueryWatch, RetryScope, shortly_before};
 use crate::runtime::PendingQuery;
+use crate::task::first;
 use crate::task::pending::Pending;
 use crate::task::scheduler::FOREVER;
-use crate::task::{expire, first};
 use crate::types::error::{Code, Error, Result};
 use crate::types::query::{QueryAnswer, QueryPosition};
 
@@ -48,12 +48,18 @@ impl Group {
     /// The answers to a query: the current one, and then each that differs from the last.
     pub fn watch(&self, data: impl AsRef<[u8]>) -> QueryWatch {
         let group = self.clone();
-        let data = Bytes::copy_from_slice(data.as_ref());
-        QueryWatch::new(self.scheduler(), RetryScope::Shortages, move |after| {
-            let group = group.clone();
-            let data = data.clone();
-            async move { group.run_query(data, after, Duration::MAX).await }
-        })
+        let watched = (self.group_id(), Bytes::copy_from_slice(data.as_ref()));
+        let waits = self.handle().watch_waits.clone();
+        QueryWatch::new(
+            self.scheduler(),
+            RetryScope::Shortages,
+            waits,
+            watched,
+            move |data, after| {
+                let group = group.clone();
+                async move { group.run_query(data, after, Duration::MAX).await }
+            },
+        )
     }
 
     fn submit_query(
@@ -90,8 +96,12 @@ impl Group {
             read_timeout = left().min(self.default_timeout());
         }
         let answer = self.begin_query(data, read_timeout).await?;
-        let message = format!("`query` of group {} has not answered in time", self.group_id());
-        first(answer, expire(&scheduler, left(), Error::rejected(Code::Timeout, message))).await
+        let expiry = async {
+            scheduler.sleep(left()).await?;
+            let message = format!("`query` of group {} has not answered in time", self.group_id());
+            Err(Error::rejected(Code::Timeout, message))
+        };
+        first(answer, expiry).await
     }
 
     /// The query of a client. That keeps the time itself, and repeats a read that has timed out.

@@ -16,6 +16,7 @@ use super::router::{MakeCall, RoutedCall, Router};
 use crate::control::messages::{GroupCall, ProposalAnswer, ProposalRequest, decode};
 use crate::options::GroupOptions;
 use crate::runtime::GeneratedKeys;
+use crate::runtime::SharedWaits;
 use crate::task::canceller::CallLimits;
 use crate::task::pending::Pending;
 use crate::task::scheduler::Scheduler;
@@ -24,6 +25,7 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Uuid};
 use crate::types::message::Completion;
 use crate::types::proposal::ProposeOptions;
+use crate::types::query::WatchKey;
 use crate::types::query::{QueryAnswer, QueryPosition};
 
 /// How long `attach` waits for a node.
@@ -62,6 +64,7 @@ struct ClientOwner {
 struct ClientState {
     router: Router,
     generated_keys: Arc<GeneratedKeys>,
+    watch_waits: Arc<SharedWaits<WatchKey, QueryAnswer>>,
 }
 
 impl Client {
@@ -133,7 +136,11 @@ impl Client {
 
     pub(crate) fn new(router: Router, directory: Option<PathBuf>) -> Client {
         Client(Arc::new(ClientOwner {
-            state: Arc::new(ClientState { router, generated_keys: Arc::default() }),
+            state: Arc::new(ClientState {
+                router,
+                generated_keys: Arc::default(),
+                watch_waits: Arc::default(),
+            }),
             directory,
             is_closed: AtomicBool::new(false),
             forked: OnceLock::new(),
@@ -273,10 +280,11 @@ impl Client {
     /// The answers to a query: the current one, and then each that differs from the last.
     pub fn watch(&self, group_id: GroupId, data: impl AsRef<[u8]>) -> QueryWatch {
         let client = self.clone();
-        let data = Bytes::copy_from_slice(data.as_ref());
-        QueryWatch::new(self.router().scheduler().clone(), RetryScope::Failovers, move |after| {
+        let watched = (group_id, Bytes::copy_from_slice(data.as_ref()));
+        let scheduler = self.router().scheduler().clone();
+        let waits = self.state().watch_waits.clone();
+        QueryWatch::new(scheduler, RetryScope::Failovers, waits, watched, move |data, after| {
             let client = client.clone();
-            let data = data.clone();
             async move { client.state().query(group_id, data, after, Duration::MAX).await }
         })
     }
@@ -407,7 +415,7 @@ async fn repeat_keyed(
     options: ProposeOptions,
     mut attempts: Attempts,
 ) -> Result<Completion> {
-    let ClientState { router, generated_keys } = &*state;
+    let ClientState { router, generated_keys, .. } = &*state;
     let _permit = router.admit(request.data.len())?;
     let mut call = KeyedCall::new(&options, generated_keys, &*router.scheduler().0.system)?;
     let history = &OnceLock::new();

@@ -7,16 +7,22 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::attempts::{Attempts, CallKind, RetryScope};
+use crate::runtime::SharedWaits;
 use crate::task::canceller::Canceller;
 use crate::task::pending::{InFlight, Pending};
-use crate::task::scheduler::Scheduler;
+use crate::task::scheduler::{Scheduler, start};
 use crate::types::error::{Code, Error, Result};
-use crate::types::query::{QueryAnswer, QueryPosition};
+use crate::types::ids::GroupId;
+use crate::types::query::{QueryAnswer, QueryPosition, WatchKey};
 
 /// The answers to a query: the current one, and then each whose bytes differ from the last. A slow
 /// reader skips answers, but always gets the newest. It is a blocking [`Iterator`] and a
 /// [`Stream`](futures_core::Stream).
+///
+/// The watches of one group or client that have equal queries share them: one runs for all.
 ///
 /// It waits through failovers, restarts and restores without a limit, and so for a group that has
 /// been deleted. Any other error is its last item: for example `QueryFailed`, `Stopped` or
@@ -44,9 +50,20 @@ impl QueryWatch {
     pub(crate) fn new<F: Future<Output = Result<QueryAnswer>> + Send + 'static>(
         scheduler: Scheduler,
         scope: RetryScope,
-        query: impl Fn(Option<QueryPosition>) -> F + Send + Sync + 'static,
+        waits: Arc<SharedWaits<WatchKey, QueryAnswer>>,
+        (group_id, data): (GroupId, Bytes),
+        query: impl Fn(Bytes, Option<QueryPosition>) -> F + Clone + Send + Sync + 'static,
     ) -> QueryWatch {
-        let query = Arc::new(move |after| Box::pin(query(after)) as Query);
+        let query = Arc::new(move |after: Option<QueryPosition>| -> Query {
+            // The first answer is linearizable, so its query must begin after the watch.
+            let Some(position) = after else { return Box::pin(query(data.clone(), None)) };
+            let key = (group_id, position.formation, position.index, data.clone());
+            let waits = waits.clone();
+            let query = query.clone();
+            Box::pin(
+                async move { waits.join(key.clone(), start, move || query(key.3, after)).await },
+            )
+        });
         QueryWatch {
             source: QuerySource { scheduler, scope, query },
             last: None,

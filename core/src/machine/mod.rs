@@ -58,7 +58,7 @@ pub use snapshot_reader::{SnapshotInfo, SnapshotReader};
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use standing::{ClassFit, EVALUATES_FROM_LEVEL, Standing};
-pub(crate) use traits::{CallIdentity, ThreadPool};
+pub(crate) use traits::{CallIdentity, Dispatch, IsBrief, ThreadPool};
 pub use traits::{
     ConcurrentStateMachine, Machine, OnDiskStateMachine, PreparedSnapshot, StateMachine,
 };

@@ -278,10 +278,26 @@ pub struct Machine {
     pub(crate) pool: ThreadPool,
     pub(crate) is_private: bool,
     pub(crate) call_identity: Option<CallIdentity>,
+    pub(crate) dispatch: Dispatch,
+    pub(crate) is_brief: Option<IsBrief>,
 }
 
 /// See `Machine::with_call_identity`.
 pub(crate) type CallIdentity = fn(&[u8]) -> Option<Vec<u8>>;
+
+/// See `Machine::quick_if`.
+pub(crate) type IsBrief = Box<dyn Fn(&[AppliedEntry]) -> bool + Send + Sync>;
+
+/// How a request that waits reaches a state machine.
+#[derive(Clone, Copy)]
+pub(crate) enum Dispatch {
+    /// A thread of the pool makes each call.
+    Single,
+    /// See `Machine::with_query_scope`.
+    Scoped(fn(&mut dyn FnMut())),
+    /// See `Machine::relayed`.
+    Relayed,
+}
 
 /// The threads that call a state machine.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -331,7 +347,14 @@ impl Machine {
     /// A state machine of any kind that may answer later, from another thread or a task.
     pub fn deferred(handler: impl RequestHandler) -> Machine {
         let handler = Box::new(handler);
-        Machine { handler, pool: ThreadPool::Common, is_private: false, call_identity: None }
+        Machine {
+            handler,
+            pool: ThreadPool::Common,
+            is_private: false,
+            call_identity: None,
+            dispatch: Dispatch::Single,
+            is_brief: None,
+        }
     }
 
     /// Has its callbacks run on threads that only such state machines share, so that slow or
@@ -355,6 +378,30 @@ impl Machine {
         /// the result, so it must be the same in every release and language. It runs on any thread.
         fn with_call_identity(self, identity: fn(&[u8]) -> Option<Vec<u8>>) -> Machine {
             Machine { call_identity: Some(identity), ..self }
+        }
+    }
+
+    internal! {
+        /// Queries that follow each other run within one call of `scope`, which may hold the lock
+        /// of an interpreter meanwhile. It must call its argument once.
+        fn with_query_scope(self, scope: fn(&mut dyn FnMut())) -> Machine {
+            Machine { dispatch: Dispatch::Scoped(scope), ..self }
+        }
+    }
+
+    internal! {
+        /// Lets the event loop apply the entries for which `is_brief` holds, as if the state machine
+        /// were quick. That thread asks it while the state machine is idle, so it must never block.
+        fn quick_if(self, is_brief: Box<dyn Fn(&[AppliedEntry]) -> bool + Send + Sync>) -> Machine {
+            Machine { is_brief: Some(is_brief), ..self }
+        }
+    }
+
+    internal! {
+        /// Declares that the handler only passes queries, entries and batches on to another thread.
+        /// So the thread that answers one request passes on the next.
+        fn relayed(self) -> Machine {
+            Machine { dispatch: Dispatch::Relayed, ..self }
         }
     }
 

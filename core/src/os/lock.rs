@@ -5,6 +5,7 @@
 //! interrupted change would do harm, the owner asks [`Mutex::has_seen_panic`].
 
 use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{PoisonError, TryLockError};
 use std::time::Duration;
 
@@ -88,17 +89,21 @@ impl<T> RwLock<T> {
     }
 }
 
-/// Like `std::sync::Condvar`, without poisoning.
+/// Like `std::sync::Condvar`, without poisoning. It makes no system call unless a thread waits.
 #[derive(Debug, Default)]
-pub struct Condvar(std::sync::Condvar);
+pub struct Condvar {
+    inner: std::sync::Condvar,
+    /// It changes only under the caller's mutex, which so orders it before a notification.
+    waiting: AtomicUsize,
+}
 
 impl Condvar {
     pub const fn new() -> Condvar {
-        Condvar(std::sync::Condvar::new())
+        Condvar { inner: std::sync::Condvar::new(), waiting: AtomicUsize::new(0) }
     }
 
     pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
-        self.0.wait(guard).unwrap_or_else(PoisonError::into_inner)
+        self.counted(|| self.inner.wait(guard).unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Returns on notification or timeout; the caller checks the guarded state to find out which.
@@ -107,15 +112,27 @@ impl Condvar {
         guard: MutexGuard<'a, T>,
         timeout: Duration,
     ) -> MutexGuard<'a, T> {
-        self.0.wait_timeout(guard, timeout).unwrap_or_else(PoisonError::into_inner).0
+        let wait = || self.inner.wait_timeout(guard, timeout);
+        self.counted(wait).unwrap_or_else(PoisonError::into_inner).0
     }
 
     pub fn notify_one(&self) {
-        self.0.notify_one();
+        if self.waiting.load(Ordering::Relaxed) > 0 {
+            self.inner.notify_one();
+        }
     }
 
     pub fn notify_all(&self) {
-        self.0.notify_all();
+        if self.waiting.load(Ordering::Relaxed) > 0 {
+            self.inner.notify_all();
+        }
+    }
+
+    fn counted<R>(&self, wait: impl FnOnce() -> R) -> R {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let guard = wait();
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        guard
     }
 }
 

@@ -103,7 +103,7 @@
 //! | `data/entry.rs` | its payload becomes the data of an entry |
 //! | `calls/evaluation.rs` | or it is a request, and a batch of them becomes one entry |
 //! | `consensus/ready.rs` | the entry goes to the log and to the followers |
-//! | `machine/queue.rs` | the committed entry goes to the state machine |
+//! | `machine/queue/` | the committed entry goes to the state machine |
 //! | `calls/mod.rs` | its result completes the call |
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]

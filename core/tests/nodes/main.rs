@@ -21,6 +21,7 @@ mod control;
 mod damaged_snapshots;
 mod deadlines;
 mod directories;
+mod dispatch;
 mod evaluation;
 mod file_systems;
 mod groups;

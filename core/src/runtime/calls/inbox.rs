@@ -13,8 +13,8 @@ use super::group_handle::GroupHandle;
 use super::saving_state::SavingState;
 use super::{DoneCallback, GroupKey, closed};
 use crate::machine::{
-    Alarm, Evaluation, Machine, MachineKind, MachineResult, Opened, QueryHandler, RequestHandler,
-    ThreadPool,
+    Alarm, Dispatch, Evaluation, IsBrief, Machine, MachineKind, MachineResult, Opened,
+    QueryHandler, RequestHandler, ThreadPool,
 };
 use crate::os::lock::Mutex;
 use crate::replica::{
@@ -177,12 +177,16 @@ pub(crate) struct NewMachine {
     pub(crate) alarm: Alarm,
     pub(crate) restores_asynchronously: bool,
     pub(crate) pool: ThreadPool,
+    pub(crate) dispatch: Dispatch,
+    pub(crate) is_brief: Option<IsBrief>,
 }
 
 impl NewMachine {
     /// Calls the program's code, so it must not run on the event loop.
-    pub(crate) fn new(Machine { handler, pool, .. }: Machine) -> NewMachine {
+    pub(crate) fn new(Machine { handler, pool, dispatch, is_brief, .. }: Machine) -> NewMachine {
         NewMachine {
+            dispatch,
+            is_brief,
             query_handler: handler.concurrent_queries(),
             kind: handler.kind(),
             quick: handler.quick(),

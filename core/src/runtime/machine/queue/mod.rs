@@ -7,8 +7,11 @@
 //! group.
 //!
 //! Queries wait apart from the other work, which they would otherwise delay in proportion to their
-//! number. A query may see later entries than those of its read. With a [`QueryHandler`], queries
+//! number. A query may see later entries than those of its read. With a `QueryHandler`, queries
 //! run on threads of their own, and only a restore and the end of the state machine wait for them.
+//!
+//! A state machine that only relays its requests to another thread needs no thread of the pool for
+//! queries and entries: the thread that adds one, or answers the one before, passes it on.
 //!
 //! A restore cancels the views that were prepared before it, and begins when all are released.
 
@@ -17,18 +20,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
-use bytes::Bytes;
-
+use self::queries::ConcurrentQueries;
 use super::lingering::{self, StateId, StateOwner};
 use super::threads::MachineThreads;
-use crate::deliberate::{Bug, is_on};
 use crate::diagnostics::counters::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::evaluation::{check_entries, check_results};
 use crate::machine::{
-    Alarm, Apply, Batch, Caller, EntryResult, MachineError, MachineKind, MachineResult,
-    QueryHandler, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
-    ThreadPool, call_program,
+    Alarm, Apply, Batch, Caller, Dispatch, EntryResult, IsBrief, MachineError, MachineKind,
+    MachineResult, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter,
+    StateGuard, ThreadPool, call_program,
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{ApplyWork, ReplicaEvent};
@@ -41,12 +42,11 @@ use crate::runtime::system::System;
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::GroupId;
 use crate::types::message::AppliedEntry;
-use crate::types::query::{QueryAnswer, QueryPosition};
+
+mod queries;
 
 /// Other work waits for at most this many queries.
 const QUERIES_PER_TURN: usize = 4;
-/// Limit on the unanswered queries of a [`QueryHandler`].
-const CONCURRENT_QUERIES_MAX: usize = 8;
 
 /// A request to a state machine.
 pub(in crate::runtime) enum QueuedWork {
@@ -169,6 +169,8 @@ pub(in crate::runtime) struct MachineQueue {
     is_evaluating: AtomicBool,
     pub(in crate::runtime) restores_asynchronously: bool,
     pub(in crate::runtime) pool: ThreadPool,
+    dispatch: Dispatch,
+    is_brief: Option<IsBrief>,
     state_id: StateId,
     /// The program has a request that it has not answered.
     has_open_request: AtomicBool,
@@ -223,21 +225,6 @@ struct QueueState {
     on_dropped: Option<Box<dyn FnOnce() + Send>>,
 }
 
-/// The queries that have left the queue for a [`QueryHandler`].
-#[derive(Default)]
-struct ConcurrentQueries {
-    /// `None` if queries take turns with the other work.
-    handler: Option<QueryHandler>,
-    /// Jobs that wait for a thread. Each then takes the next query, if there still is one.
-    scheduled: usize,
-    /// Threads that are in the handler. The state machine is dropped only after them.
-    calls: usize,
-    /// A restore begins only after their answers.
-    unanswered: usize,
-    /// The state machine was dropped before those: see [`lingering`].
-    guard: Option<StateGuard>,
-}
-
 /// The views of the current state.
 #[derive(Default)]
 struct Views {
@@ -278,6 +265,8 @@ impl MachineQueue {
             is_evaluating: AtomicBool::new(false),
             restores_asynchronously: machine.restores_asynchronously,
             pool: machine.pool,
+            dispatch: machine.dispatch,
+            is_brief: machine.is_brief,
             cancellation: Cancellation::default(),
             restore: LatestJob::default(),
             restore_timeout_ms: group.options.snapshot_restore_timeout_ms,
@@ -355,7 +344,7 @@ impl MachineQueue {
         if state.closed || state.failed {
             return None;
         }
-        if !self.quick || !idle {
+        if !idle || !self.is_quick_for(&work) {
             state.waiting.push_back(work);
             return None;
         }
@@ -370,6 +359,13 @@ impl MachineQueue {
         let answer = state.inline_answer.take();
         self.schedule_thread(state);
         answer
+    }
+
+    fn is_quick_for(&self, work: &QueuedWork) -> bool {
+        match (work, &self.is_brief) {
+            (QueuedWork::Apply(work), Some(is_brief)) => is_brief(&work.entries),
+            _ => self.quick,
+        }
     }
 
     /// Wakes a thread for the work that waits, unless the queue has one.
@@ -434,21 +430,22 @@ impl MachineQueue {
         loop {
             let mut state = self.state.lock();
             let has_answered = std::mem::take(&mut state.is_applying) && state.answers_in_inbox > 0;
-            let next = if state.busy || state.closed { None } else { state.next_work() };
-            let Some(work) = next else {
+            let Some(work) = state.begin_if(QueueState::can_begin_work) else {
                 state.has_thread = false;
                 if state.closed && state.concurrent.calls == 0 {
                     self.drop_machine(state);
                 }
                 return has_answered.then(|| self.inbox.clone());
             };
-            state.busy = true;
             state.is_applying = matches!(work, QueuedWork::Apply(_) | QueuedWork::Evaluate(_));
             drop(state);
             if has_answered {
                 self.inbox.wake();
             }
-            self.perform_guarded(work);
+            match (self.dispatch, &work) {
+                (Dispatch::Scoped(scope), QueuedWork::Query(_)) => self.query_in_scope(scope, work),
+                _ => self.perform_guarded(work),
+            }
         }
     }
 
@@ -615,92 +612,6 @@ impl MachineQueue {
         self.is_evaluating.load(Ordering::Relaxed)
     }
 
-    fn query(self: &Arc<MachineQueue>, query: PendingQuery) {
-        if query.answer.is_canceled() {
-            return self.answered(None);
-        }
-        query.group().note_query(Some(self.system.now()));
-        let (data, reply) = self.query_request(query, |queue| queue.answered(None));
-        self.call(Request::Query(data, reply));
-        if is_on(Bug::ApplyBesideAQuery) {
-            self.answered(None);
-        }
-    }
-
-    /// Passes the next query to the [`QueryHandler`], on a thread for queries.
-    pub(super) fn run_concurrent_query(self: &Arc<MachineQueue>) {
-        let mut state = self.state.lock();
-        state.concurrent.scheduled -= 1;
-        let Some(query) = state.queries.pop_front() else { return };
-        let handler = state.concurrent.handler.clone().expect("a closed queue has no queries");
-        state.concurrent.calls += 1;
-        state.concurrent.unanswered += 1;
-        if state.concurrent.unanswered == CONCURRENT_QUERIES_MAX {
-            query.group().note_query(Some(self.system.now()));
-        }
-        drop(state);
-        let is_wanted = !query.answer.is_canceled();
-        let (data, reply) = self.query_request(*query, MachineQueue::concurrent_query_answered);
-        let reply = reply.cancelled_by(&self.cancellation);
-        if !is_wanted {
-            drop(reply);
-        } else if !call_program(self, || handler.handle(data, reply)) {
-            tracing::error!(group = self.group_id, "a state machine callback panicked");
-        }
-        drop(handler);
-        let mut state = self.state.lock();
-        state.concurrent.calls -= 1;
-        self.schedule_thread(state);
-    }
-
-    fn concurrent_query_answered(self: &Arc<MachineQueue>) {
-        let _guard;
-        let mut state = self.state.lock();
-        state.concurrent.unanswered -= 1;
-        if state.concurrent.unanswered == 0 {
-            _guard = state.concurrent.guard.take();
-        }
-        self.schedule_concurrent_query(&mut state);
-        self.schedule_thread(state);
-    }
-
-    /// Follows each new query and each answer.
-    fn schedule_concurrent_query(self: &Arc<MachineQueue>, state: &mut QueueState) {
-        let ConcurrentQueries { scheduled, unanswered, .. } = &mut state.concurrent;
-        if *scheduled < state.queries.len() && *scheduled + *unanswered < CONCURRENT_QUERIES_MAX {
-            *scheduled += 1;
-            self.threads.schedule_query(self.clone());
-        }
-    }
-
-    /// The arguments for the program. Its answer calls `answered`, and then completes the query.
-    fn query_request(
-        self: &Arc<MachineQueue>,
-        query: PendingQuery,
-        answered: fn(&Arc<MachineQueue>),
-    ) -> (Bytes, Reply<Bytes>) {
-        // A reply that the program keeps must not keep the group's options.
-        let group = Arc::downgrade(&query.group());
-        let PendingQuery { data, answer, position: QueryPosition { formation, index }, .. } = query;
-        let queue = self.clone();
-        let answer = self.until_stopped(answer);
-        let reply = Reply::new(move |result: MachineResult<_>| {
-            // After a stop, the result says only that it was cancelled.
-            let mut answer = answer.take();
-            if queue.is_stopped() {
-                answer = None;
-            }
-            if let Some(group) = group.upgrade() {
-                group.note_query(None);
-            }
-            answered(&queue);
-            if let Some(answer) = answer {
-                let _ = answer.send(result.map(|result| QueryAnswer { formation, index, result }));
-            }
-        });
-        (data, reply)
-    }
-
     /// Returns a reply that delivers the answer to the event loop, and lets the next request begin.
     fn reply<T: Send + 'static>(
         self: &Arc<MachineQueue>,
@@ -788,8 +699,18 @@ impl MachineQueue {
         let _ = self.inbox.command(LoopCommand::Machine { key: self.key, answer });
     }
 
-    /// Schedules a pool thread if there is work to do.
-    fn schedule_thread(self: &Arc<MachineQueue>, mut state: MutexGuard<'_, QueueState>) {
+    /// Schedules a pool thread if there is work to do, unless this thread can relay that work.
+    fn schedule_thread<'a>(self: &'a Arc<MachineQueue>, mut state: MutexGuard<'a, QueueState>) {
+        while matches!(self.dispatch, Dispatch::Relayed)
+            && !state.has_thread
+            && let Some(work) = state.begin_if(QueueState::can_relay_next)
+        {
+            state.has_thread = true;
+            drop(state);
+            self.perform_guarded(work);
+            state = self.state.lock();
+            state.has_thread = false;
+        }
         let wanted = if state.closed {
             state.on_dropped.is_some() && state.concurrent.calls == 0
         } else {
@@ -831,9 +752,23 @@ impl QueueState {
         self.concurrent.handler.is_none() && !self.queries.is_empty()
     }
 
-    fn next_work(&mut self) -> Option<QueuedWork> {
-        let may_query = self.has_serial_query();
-        if self.can_begin_other_work() && (!may_query || self.queries_in_turn >= QUERIES_PER_TURN) {
+    fn is_query_next(&self) -> bool {
+        self.has_serial_query()
+            && (self.queries_in_turn < QUERIES_PER_TURN || !self.can_begin_other_work())
+    }
+
+    fn can_relay_next(&self) -> bool {
+        self.is_query_next()
+            || matches!(self.waiting.front(), Some(QueuedWork::Apply(_) | QueuedWork::Evaluate(_)))
+    }
+
+    /// Takes the next work, with which the state machine is then busy, if it is free for that.
+    fn begin_if(&mut self, is_wanted: fn(&QueueState) -> bool) -> Option<QueuedWork> {
+        if self.busy || self.closed || !is_wanted(self) {
+            return None;
+        }
+        self.busy = true;
+        if !self.is_query_next() {
             self.queries_in_turn = 0;
             let work = self.waiting.pop_front();
             let is_restore = |work: &QueuedWork| matches!(work, QueuedWork::Restore(_));
@@ -841,9 +776,6 @@ impl QueueState {
                 self.views.cancellation = Cancellation::default();
             }
             return work;
-        }
-        if !may_query {
-            return None;
         }
         self.queries_in_turn += 1;
         self.queries.pop_front().map(QueuedWork::Query)
