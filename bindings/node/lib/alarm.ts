@@ -1,6 +1,6 @@
 import { toArgument } from './argument';
 import { bridge } from './bridge';
-import { unwrap } from './handle';
+import { unwrap } from './decoding';
 import type { External } from './native';
 
 /**

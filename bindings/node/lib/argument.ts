@@ -58,7 +58,7 @@ export function toArgument(value: unknown, depth = 0): Argument {
     case 'bigint':
       return value;
     case 'string':
-      if (!/\p{Surrogate}/u.test(value)) return value;
+      if (value.isWellFormed()) return value;
       throw new LibraftError('INVALID_UTF8', 'a string has a lone surrogate: it is not Unicode');
   }
   if (value === null) return undefined;

@@ -1,7 +1,8 @@
 /** Delivers the results and the requests of the native half to what waits for them. */
 
-import { Columns, Completion } from './columns';
-import { toError, toResult, type Handle } from './handle';
+import { Columns } from './columns';
+import { decode, Decoder, scratch, toError } from './decoding';
+import type { Handle } from './handle';
 import { Bridge, type Delivery } from './native';
 
 /** How many deliveries are handled before the event loop may do other work. */
@@ -27,13 +28,14 @@ const waiters: (Waiter | undefined)[] = [];
 const free: number[] = [];
 /** How many reasons there are to keep the process alive. */
 let references = 0;
+let deliveriesLeft = 0;
 
 const hosts = new Map<number, Host>();
 let lastHost = 0;
 let onLogged: () => void;
 
 export const bridge = new Bridge(wake);
-export const runtime: Handle = toResult(bridge.runtime());
+export const runtime: Handle = decode(bridge.runtime());
 
 // A terminated worker emits no 'exit' event. The native half notices its end by itself.
 process.on('exit', () => bridge.end());
@@ -81,14 +83,34 @@ function reference(change: 1 | -1): void {
   if (before === 0 || references === 0) bridge.keepAlive(references > 0);
 }
 
-/** Handles the deliveries that wait. */
+/** Handles the deliveries that wait, in a new turn of the event loop. */
 export function wake(): void {
-  for (let i = 0; i < DELIVERIES_MAX; i++) {
-    const delivery = bridge.take();
+  deliveriesLeft = DELIVERIES_MAX;
+  drain();
+}
+
+/** Handles as many as the turn still has room for. */
+export function drain(): void {
+  while (deliveriesLeft > 0) {
+    const delivery = bridge.take(scratch);
     if (delivery === null) return;
-    deliver(delivery);
+    if (--deliveriesLeft === 0) setImmediate(wake);
+    if (Array.isArray(delivery)) deliver(delivery);
+    else deliverEncoded(new Decoder(delivery));
   }
-  setImmediate(wake);
+}
+
+function deliverEncoded(decoder: Decoder): void {
+  const method: string | undefined = decoder.next();
+  if (method === undefined) {
+    const waiter = settle(decoder.next());
+    return decoder.next() ? waiter.resolve(decoder.next()) : waiter.reject(toError(decoder.next()));
+  }
+  const host = hosts.get(decoder.next())!;
+  const request: number = decoder.next();
+  const args = [];
+  for (let left = decoder.next(); left > 0; left--) args.push(decoder.next());
+  host.serve(method, request, args);
 }
 
 function deliver(delivery: Delivery): void {
@@ -96,7 +118,7 @@ function deliver(delivery: Delivery): void {
     case 'completed': {
       const columns = new Columns(delivery[1]);
       for (let i = 0; i < columns.count; i++) {
-        settle(columns.call(i)).resolve(new Completion(columns, i));
+        settle(columns.call(i)).resolve(columns.completion(i));
       }
       return;
     }
@@ -104,17 +126,13 @@ function deliver(delivery: Delivery): void {
       const [, call, rows, errors] = delivery;
       const columns = new Columns(rows);
       const results: unknown[] = new Array(columns.count);
-      for (let i = 0; i < columns.count; i++) results[i] = new Completion(columns, i);
-      for (const [position, error] of errors) results[position] = toResult(error);
+      for (let i = 0; i < columns.count; i++) results[i] = columns.completion(i);
+      for (const [position, error] of errors) results[position] = decode(error);
       return settle(call).resolve(results);
     }
-    case 'settled': {
-      const [, call, [succeeded, value]] = delivery;
-      return succeeded ? settle(call).resolve(value) : settle(call).reject(toError(value));
-    }
     case 'request': {
-      const [, host, method, request, args] = delivery;
-      return hosts.get(host)!.serve(method, request, args);
+      const [, host, method, request, rows] = delivery;
+      return hosts.get(host)!.serve(method, request, rows);
     }
     case 'dropped': {
       const [, host, guard] = delivery;

@@ -3,8 +3,8 @@
 import { abortError, onAbort } from './abort';
 import { isRecord, toArgument } from './argument';
 import { bridge, expect, settle } from './bridge';
+import { unwrap } from './decoding';
 import { invalidArgument, kindOf, type LibraftError } from './error';
-import { toResult, unwrap } from './handle';
 import type { Canceller, Limits } from './native';
 import { flushProposals } from './proposals';
 
@@ -39,22 +39,27 @@ export function call<T>(name: string, args: unknown[]): T {
 }
 
 /** Makes a call that takes time. */
-export async function submit<T>(
+export function submit<T>(
   name: string,
   args: unknown[],
   options?: CallOptions,
   keepsAlive = true,
 ): Promise<T> {
   const begin: Begin = (call, limits) => bridge.submit(call, name, toArgument(args), limits);
-  return toResult(await perform(begin, options, keepsAlive, RELEASES.includes(name)));
+  return perform(begin, options, keepsAlive, options !== undefined && RELEASES.includes(name));
 }
 
 /** Like `submit`, for a call whose last argument is all of `options` but the `CallOptions`. */
-export async function submitWithOptions<T>(
+export function submitWithOptions<T>(
   name: string,
   args: unknown[],
-  options: CallOptions = {},
+  options?: CallOptions,
 ): Promise<T> {
+  if (options === undefined) return submit(name, [...args, undefined]);
+  return submitWithGiven(name, args, options);
+}
+
+async function submitWithGiven<T>(name: string, args: unknown[], options: CallOptions): Promise<T> {
   const { timeoutMs, signal, ...own } = checkRecord(options);
   return await submit(name, [...args, own], { timeoutMs, signal });
 }

@@ -3,6 +3,7 @@
  * half and JavaScript. See `src/columns.rs`.
  */
 
+import { Buffer } from 'node:buffer';
 import type { Batch } from './evaluation';
 import { jsonOf, withJson } from './json';
 import type { Rows } from './native';
@@ -59,6 +60,14 @@ export class Columns implements EntryBatch {
   bytes(position: number): Buffer {
     const start = this.offsets[position]!;
     return Buffer.from(this.#block, this.#dataAt + start, this.offsets[position + 1]! - start);
+  }
+
+  completion(position: number): Completion {
+    // With a view, also of the pool of `Buffer.from`, `postMessage` would send other results too.
+    const bytes = this.bytes(position);
+    const result = Buffer.allocUnsafeSlow(bytes.length);
+    result.set(bytes);
+    return new Completion(this.indexes[position]!, this.terms[position]!, result);
   }
 
   entries(): Entry[] {
@@ -146,13 +155,10 @@ export class Completion {
   declare readonly result: Buffer;
 
   /** @internal */
-  constructor(columns: Columns, position: number) {
-    this.index = columns.indexes[position]!;
-    this.term = columns.terms[position]!;
-    // With a view, also of the pool of `Buffer.from`, `postMessage` would send other results too.
-    const bytes = columns.bytes(position);
-    this.result = Buffer.allocUnsafeSlow(bytes.length);
-    this.result.set(bytes);
+  constructor(index: bigint, term: bigint, result: Buffer) {
+    this.index = index;
+    this.term = term;
+    this.result = result;
   }
 
   /** What `JSON.stringify` writes. `result` is written like any other `Buffer`. */

@@ -4,7 +4,6 @@ import { toArgument } from './argument';
 import { addHost, bridge } from './bridge';
 import { checkMethods, respond, type Awaitable } from './callback';
 import type { CatalogGroup, GroupOptions } from './generated';
-import { toResult } from './handle';
 import type { StateMachine } from './machine';
 import { hostMachine } from './machine-host';
 
@@ -53,7 +52,7 @@ export function hostFactory(factory: GroupFactory): number {
   checkMethods('the factory', factory, ['start', 'delete']);
   return addHost({
     serve(method, request, args) {
-      const group: CatalogGroup = toResult(args[0]);
+      const group: CatalogGroup = args[0];
       if (method === 'delete') return respond(request, () => factory.delete(group));
       const start = (result: any): void => {
         const hasOptions = result?.machine && !result.apply;

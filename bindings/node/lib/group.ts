@@ -40,6 +40,7 @@ export class Group extends GroupCalls {
    */
   propose(data: Bytes, options?: ProposeOptions & CallOptions): Promise<Completion> {
     if (options === undefined) return collectProposal(this.external, data);
+    if (isOnlyIdempotent(options)) return collectProposal(this.external, data, true);
     return proposeWith(this.external, data, options);
   }
 
@@ -86,6 +87,10 @@ export class Group extends GroupCalls {
 }
 
 register(Group);
+
+function isOnlyIdempotent(options: ProposeOptions): boolean {
+  return options?.idempotent === true && Object.keys(options).join() === 'idempotent';
+}
 
 async function proposeWith(group: External, data: Bytes, options: CallOptions) {
   const { timeoutMs, signal, ...own } = checkRecord(options);

@@ -2,8 +2,8 @@
 
 import { bridge, setLogListener } from './bridge';
 import { notify } from './callback';
+import { decode, unwrap } from './decoding';
 import { invalidArgument, kindOf } from './error';
-import { unwrap } from './handle';
 
 /** The severity of a log record. The list begins with the most severe one. */
 export type LogLevel = 'error' | 'warn' | 'info' | 'debug' | 'trace';
@@ -49,7 +49,7 @@ export function setLogger(
   }
   unwrap(bridge.setLogLevel(logger === null ? 0 : number));
   setLogListener(() => {
-    for (const taken of bridge.takeLog()) {
+    for (const taken of bridge.takeLog().map(decode)) {
       const record = { ...taken, level: LEVELS[taken.level] } as LogRecord;
       void notify('the logger', () => logger?.(record));
     }

@@ -2,13 +2,13 @@
 
 import { Alarm } from './alarm';
 import { toArgument } from './argument';
-import { addHost, bridge, wake, type Host } from './bridge';
+import { addHost, bridge, drain, wake, type Host } from './bridge';
 import { checkMethods, failBriefly, notify, respond } from './callback';
 import { Columns } from './columns';
 import { describeCause, invalidArgument, kindOf } from './error';
 import { isHostFault, resultsOf, type EvaluatingStateMachine, type Evaluation } from './evaluation';
 import type { OnDiskStateMachine, StateMachine } from './machine';
-import type { HostedMachine, Rows } from './native';
+import type { External, HostedMachine, Rows } from './native';
 import { flatten } from './results';
 import { Reader, Writer } from './snapshot';
 
@@ -19,11 +19,15 @@ const KINDS = {
   'on-disk': { needed: ['open', 'sync', 'prepareSnapshot'], unused: [] },
 } as const;
 
-/** Marks the state machine of a replicated object, whose calls differ in their time and seed. */
+/**
+ * Marks the state machine of a replicated object, whose calls differ in their time and seed. It is
+ * a method that returns the records, if the native half may apply effects to them by itself.
+ */
 export const IS_OBJECT = Symbol('replicated object');
 
 /** Has all callbacks. */
-type AnyMachine = OnDiskStateMachine & EvaluatingStateMachine & { alarm?: unknown };
+type AnyMachine = OnDiskStateMachine &
+  EvaluatingStateMachine & { alarm?: unknown; [IS_OBJECT]?: () => External | undefined };
 
 /** Checks a state machine, and registers it. Pass the result to the native half. */
 export function hostMachine(given: StateMachine): HostedMachine {
@@ -41,7 +45,8 @@ export function hostMachine(given: StateMachine): HostedMachine {
   const alarm = machine.alarm instanceof Alarm ? machine.alarm.external : undefined;
   const hasConcurrentQueries = Boolean(machine.concurrentQueries);
   const host = addHost(new MachineHost(machine));
-  return [host, kind, hasConcurrentQueries, evaluatesFrom, alarm, IS_OBJECT in machine];
+  const records = machine[IS_OBJECT]?.();
+  return [host, kind, hasConcurrentQueries, evaluatesFrom, alarm, IS_OBJECT in machine, records];
 }
 
 function evaluatesFromOf(machine: AnyMachine): number | undefined {
@@ -74,7 +79,11 @@ class MachineHost implements Host {
 
   serve(method: string, request: number, args: any[]): void {
     // A late answer makes `destroy` due, and the process must not end before that is delivered.
-    void this.#serve(method, request, args)?.then(() => this.#isStopped && setImmediate(wake));
+    void this.#serve(method, request, args)?.then(() => {
+      if (this.#isStopped) setImmediate(wake);
+      // The answer has made the next query due, which need not wait for a turn of the event loop.
+      else if (method === 'query') drain();
+    });
   }
 
   drop(guard: number): void {

@@ -16,31 +16,43 @@ export type Argument =
   | { entries: [string, Argument][] }
   | { other: string };
 
-export type Settled = [succeeded: boolean, resultOrError: unknown];
+/** Values for a `Decoder`. `true` means that they are in its `scratch`. */
+export type Encoded = true | { block: ArrayBuffer; externals: External[] };
+
+export type Settled = [succeeded: boolean, resultOrError: Encoded];
 export type Limits = [timeoutMs: Argument, hasSignal: boolean] | undefined;
 export type Rows = [count: number, block: ArrayBuffer];
 export type Canceller = External | null;
 
 export type Delivery =
   | [kind: 'completed', rows: Rows]
-  | [kind: 'batch', call: number, rows: Rows, errors: [position: number, error: unknown][]]
-  | [kind: 'settled', call: number, settled: Settled]
-  | [kind: 'request', host: number, method: string, request: number, args: unknown[]]
+  | [kind: 'batch', call: number, rows: Rows, errors: [position: number, error: Encoded][]]
+  | [kind: 'request', host: number, method: string, request: number, rows: Rows]
   | [kind: 'dropped', host: number, guard: number]
   | [kind: 'logged'];
 
 export interface Bridge {
-  runtime(): unknown;
-  take(): Delivery | null;
+  runtime(): Encoded;
+  /**
+   * An encoded request is its method, its host, its number, the count of its arguments, and those.
+   * An encoded result is nothing, its call, whether that has succeeded, and the value or the error.
+   */
+  take(scratch: Uint8Array): Delivery | Encoded | null;
   keepAlive(on: boolean): void;
   end(): void;
   setLogLevel(level: number): Settled;
-  takeLog(): { level: number }[];
+  takeLog(): Encoded[];
 
   call(name: string, args: Argument): Settled;
   submit(call: number, name: string, args: Argument, limits?: Limits): Canceller;
   cancel(canceller: External): void;
-  proposeEach(calls: Uint32Array, group: External, data: Uint8Array, offsets: Uint32Array): void;
+  proposeEach(
+    calls: Uint32Array,
+    group: External,
+    data: Uint8Array,
+    offsets: Uint32Array,
+    idempotent: boolean,
+  ): void;
   propose(
     call: number,
     group: External,
@@ -91,4 +103,5 @@ export type HostedMachine = [
   evaluatesFrom: number | undefined,
   alarm: External | undefined,
   isObject: boolean,
+  records: External | undefined,
 ];

@@ -1,11 +1,12 @@
 import { toArgument } from './argument';
 import { bridge } from './bridge';
 import type { CallOptions } from './call';
+import { unwrap } from './decoding';
 import { hostFactory, type GroupFactory } from './factory';
 import type { Catalog, GroupOptions, NodeOptions } from './generated';
 import { NodeCalls } from './generated/calls';
 import type { Group } from './group';
-import { register, unwrap } from './handle';
+import { register } from './handle';
 import { Lifetime, open } from './lifetime';
 import type { StateMachine } from './machine';
 import { hostMachine } from './machine-host';

@@ -4,6 +4,7 @@
  */
 
 import { isUint8Array } from 'node:util/types';
+import { toArgument } from './argument';
 import { bridge, expect } from './bridge';
 import type { Completion } from './columns';
 import { invalidArgument, kindOf } from './error';
@@ -22,18 +23,27 @@ const calls = new Uint32Array(COUNT_MAX);
 let count = 0;
 /** The group of the collected proposals, if there are any. */
 let current: External | undefined;
+let areIdempotent = false;
 
 /** `payload` is copied. */
-export function collectProposal(group: External, payload: unknown): Promise<Completion> {
+export function collectProposal(
+  group: External,
+  payload: unknown,
+  idempotent = false,
+): Promise<Completion> {
   return new Promise((resolve, reject) => {
     const bytes = toPayload(payload);
     const call = expect({ resolve, reject, keepsAlive: true });
-    if (group !== current || count === COUNT_MAX || offsets[count] + bytes.length > BYTES_MAX) {
+    const isAlike = group === current && idempotent === areIdempotent;
+    if (!isAlike || count === COUNT_MAX || offsets[count] + bytes.length > BYTES_MAX) {
       const isScheduled = count > 0;
       flushProposals();
-      if (bytes.length > BYTES_MAX) return void bridge.propose(call, group, bytes);
+      if (bytes.length > BYTES_MAX) {
+        return void bridge.propose(call, group, bytes, undefined, toArgument({ idempotent }));
+      }
       if (!isScheduled) void soon.then(flushProposals);
       current = group;
+      areIdempotent = idempotent;
     }
     const start = offsets[count];
     if (bytes.length > 0) data.set(bytes, start); // `set` throws for a detached array
@@ -48,7 +58,7 @@ export function flushProposals(): void {
   const [group, collected] = [current, calls.subarray(0, count)];
   current = undefined;
   count = 0;
-  bridge.proposeEach(collected, group, data, offsets);
+  bridge.proposeEach(collected, group, data, offsets, areIdempotent);
 }
 
 /** Puts the entries of a batch into one block of memory. */

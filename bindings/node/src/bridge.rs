@@ -12,7 +12,7 @@ use libraft::{Canceller, Code, Error, ProposeOptions, Result};
 use libraft_shared::calls::{Node, Runtime, Storage};
 use libraft_shared::{Language, LogQueue, Value};
 use napi::Env;
-use napi::bindgen_prelude::{External, Function, Unknown};
+use napi::bindgen_prelude::{External, Function, Uint8ArraySlice, Unknown};
 use napi_derive::napi;
 
 use crate::machine::{HostedMachine, JsFactory, JsMachine, machine_error};
@@ -57,8 +57,13 @@ impl Bridge {
     }
 
     #[napi(catch_unwind)]
-    pub fn take<'env>(&self, env: &'env Env) -> napi::Result<Option<Unknown<'env>>> {
-        self.mailbox.take(env)
+    pub fn take<'env>(
+        &self,
+        env: &'env Env,
+        mut scratch: Uint8ArraySlice<'_>,
+    ) -> napi::Result<Option<Unknown<'env>>> {
+        // SAFETY: no JavaScript runs during this call, and no other thread has the array.
+        self.mailbox.take(env, unsafe { scratch.as_mut() })
     }
 
     /// Sets whether this environment keeps the process alive.
@@ -114,16 +119,23 @@ impl Bridge {
         canceller.cancel();
     }
 
-    /// Makes proposals that complete one by one, and have no options.
+    /// Makes proposals that complete one by one, and have no other option.
     #[napi(catch_unwind)]
-    pub fn propose_each(&self, calls: &[u32], group: Js, data: &[u8], offsets: &[u32]) {
+    pub fn propose_each(
+        &self,
+        calls: &[u32],
+        group: Js,
+        data: &[u8],
+        offsets: &[u32],
+        idempotent: bool,
+    ) {
         let proposer = self.proposer(group, None);
         for (call, bounds) in calls.iter().zip(offsets.windows(2)) {
             if let Some(it) = self.unless_refused(*call, proposer.as_ref().map_err(Error::clone)) {
                 it.propose(
                     *call,
                     &data[bounds[0] as usize..bounds[1] as usize],
-                    ProposeOptions::default(),
+                    ProposeOptions { idempotent, ..ProposeOptions::default() },
                 );
             }
         }

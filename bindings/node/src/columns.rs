@@ -79,7 +79,7 @@ fn put(buffer: &mut [u8], at: usize, bytes: &[u8]) {
 }
 
 /// An `ArrayBuffer` of JavaScript's own memory, zeroed, then filled.
-fn filled<'env>(
+pub fn filled<'env>(
     env: &'env Env,
     length: usize,
     fill: impl FnOnce(&mut [u8]),

@@ -16,6 +16,7 @@
 
 mod bridge;
 mod columns;
+mod encoding;
 mod machine;
 mod mailbox;
 pub mod objects;

@@ -9,7 +9,8 @@ use libraft::machine::{
 };
 use libraft::machine::{AnyReply, Argument, MachineError, MachineKind, Reply, Request};
 use libraft::{Bytes, Error, GroupOptions, Machine};
-use libraft_shared::{Language, Value, objects};
+use libraft_shared::objects::{self, SharedObject};
+use libraft_shared::{Language, Value};
 use napi::bindgen_prelude::External;
 
 use crate::mailbox::Arguments;
@@ -18,7 +19,15 @@ use crate::stream;
 
 /// `HostedMachine` of `lib/native.ts`, which `lib/machine-host.ts` has checked.
 /// `Infinity` as `evaluates_from` converts to `EVALUATES_FROM_LEVEL`.
-pub type HostedMachine<'a> = (HostId, String, bool, Option<f64>, Option<&'a External<Alarm>>, bool);
+pub type HostedMachine<'a> = (
+    HostId,
+    String,
+    bool,
+    Option<f64>,
+    Option<&'a External<Alarm>>,
+    bool,
+    Option<&'a External<SharedObject>>,
+);
 
 pub struct JsMachine {
     host: Arc<Host>,
@@ -26,11 +35,12 @@ pub struct JsMachine {
     has_concurrent_queries: bool,
     evaluates_from: Option<u64>,
     alarm: Option<Alarm>,
+    object: Option<SharedObject>,
 }
 
 impl JsMachine {
     pub fn deferred(host: Arc<Host>, hosted: HostedMachine<'_>) -> Machine {
-        let (_, kind, has_concurrent_queries, evaluates_from, alarm, is_object) = hosted;
+        let (_, kind, has_concurrent_queries, evaluates_from, alarm, is_object, object) = hosted;
         let kind = match kind.as_str() {
             "concurrent" => MachineKind::Concurrent,
             "on-disk" => MachineKind::OnDisk,
@@ -42,7 +52,9 @@ impl JsMachine {
             has_concurrent_queries,
             evaluates_from: evaluates_from.map(|version| version as u64),
             alarm: alarm.map(|it| Alarm::clone(it)),
-        });
+            object: object.map(|it| SharedObject::clone(it)),
+        })
+        .relayed();
         if is_object { machine.with_call_identity(objects::call_identity) } else { machine }
     }
 }
@@ -71,6 +83,11 @@ impl RequestHandler for JsMachine {
     }
 
     fn handle(&mut self, request: Request) {
+        let request = match &self.object {
+            Some(object) => object.apply_if_brief(request),
+            None => Some(request),
+        };
+        let Some(request) = request else { return };
         match request.into_parts() {
             (_, Argument::Entries(entries), reply) => {
                 self.host.post("apply", Arguments::Entries(entries), Waiter::Reply(reply));

@@ -10,6 +10,7 @@ use napi::Env;
 use napi::bindgen_prelude::{ToNapiValue, Unknown};
 
 use crate::columns::{Row, pack};
+use crate::encoding::Encoder;
 use crate::request::{HostId, Request, RequestId};
 use crate::value::{Js, settled};
 use crate::wake::ThreadsafeFunction;
@@ -87,11 +88,15 @@ impl Mailbox {
     }
 
     /// Once this has returned `None`, the next item wakes the event loop again.
-    pub fn take<'env>(&self, env: &'env Env) -> napi::Result<Option<Unknown<'env>>> {
+    pub fn take<'env>(
+        &self,
+        env: &'env Env,
+        scratch: &mut [u8],
+    ) -> napi::Result<Option<Unknown<'env>>> {
         loop {
             match self.items.pop() {
                 Some(Item::Request(request, _)) if request.is_cancelled() => request.refuse(),
-                item => return item.map(|item| self.deliver(env, item)).transpose(),
+                item => return item.map(|item| self.deliver(env, item, scratch)).transpose(),
             }
         }
     }
@@ -116,7 +121,12 @@ impl Mailbox {
         self.items.is_closed()
     }
 
-    fn deliver<'env>(&self, env: &'env Env, item: Item) -> napi::Result<Unknown<'env>> {
+    fn deliver<'env>(
+        &self,
+        env: &'env Env,
+        item: Item,
+        scratch: &mut [u8],
+    ) -> napi::Result<Unknown<'env>> {
         match item {
             Item::Completed(all) => {
                 let rows = all.iter().map(|(call, done)| Row::of_completion(*call, done));
@@ -134,24 +144,29 @@ impl Mailbox {
                 ("batch", call, rows, errors.collect::<Vec<_>>()).into_unknown(env)
             }
             Item::Settled(call, result) => {
-                ("settled", call, settled(result.map(|output| output()))).into_unknown(env)
+                let (succeeded, Js(value)) = settled(result.map(|output| output()));
+                let head = [Value::Nothing, Value::Number(call.into()), Value::Flag(succeeded)];
+                Encoder::of(head.into_iter().chain([value])).finish(env, scratch)
             }
             Item::Request(request, arguments) => {
-                let arguments = match arguments {
-                    Arguments::Entries(all) => {
-                        pack(env, all.iter().map(Row::of_entry))?.into_unknown(env)?
-                    }
-                    Arguments::Batch(batch) => {
-                        let rows = batch.requests.iter().map(|it| Row::of_request(&batch, it));
-                        pack(env, rows)?.into_unknown(env)?
-                    }
-                    Arguments::Values(all) => Js(Value::List(all)).into_unknown(env)?,
-                };
                 let host = request.host.id;
                 let method = request.method;
                 // A full table fails the request, and the number 0 finds nothing.
                 let request = self.requests.insert(request).unwrap_or(0) as RequestId;
-                ("request", host, method, request, arguments).into_unknown(env)
+                let rows = match arguments {
+                    Arguments::Entries(all) => pack(env, all.iter().map(Row::of_entry)),
+                    Arguments::Batch(batch) => {
+                        pack(env, batch.requests.iter().map(|it| Row::of_request(&batch, it)))
+                    }
+                    Arguments::Values(all) => {
+                        let numbers = [host, request, all.len() as i64];
+                        let numbers = numbers.map(|it| Value::Number(it.into()));
+                        let head = [Value::Text(method.into())].into_iter().chain(numbers);
+                        return Encoder::of(head.chain(all)).finish(env, scratch);
+                    }
+                };
+                let rows = rows.inspect_err(|_| drop(self.requests.take(request as u64)))?;
+                ("request", host, method, request, rows).into_unknown(env)
             }
             Item::Dropped(host, guard) => {
                 let guard = guard.and_then(|guard| self.guards.insert(guard)).unwrap_or(0);

@@ -3,9 +3,11 @@
 //! Calls, results and records are JSON, so they cross as strings, which costs less than buffers.
 
 use libraft::Bytes;
+use libraft::internals::lock::{Mutex, MutexGuard};
 use libraft::machine::{Alarm, Batch, MachineError};
 use libraft_shared::objects::{
-    self, Class, Draft, ObjectMachine, Outcome, QueryStep, Record, Snapshot, SnapshotLoader, Step,
+    self, Class, Draft, ObjectMachine, Outcome, QueryStep, Record, SharedObject, Snapshot,
+    SnapshotLoader, Step,
 };
 use napi::bindgen_prelude::{Buffer, Either, External};
 use napi::{Error, Result};
@@ -19,7 +21,7 @@ type JsStep = (f64, f64, Either<String, Vec<String>>, Either<bool, f64>);
 type JsResult = Either<String, Vec<String>>;
 
 #[napi]
-pub struct NativeObject(ObjectMachine);
+pub struct NativeObject(SharedObject);
 
 // The callbacks of the state machine.
 #[napi]
@@ -38,43 +40,51 @@ impl NativeObject {
             attributes: attributes.into_iter().collect(),
             ..Class::default()
         };
-        NativeObject(ObjectMachine::new(class, Alarm::clone(alarm)))
+        NativeObject(SharedObject(
+            Mutex::new(ObjectMachine::new(class, Alarm::clone(alarm))).into(),
+        ))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn shared(&self) -> External<SharedObject> {
+        External::new(self.0.clone())
     }
 
     #[napi(catch_unwind)]
     pub fn has_begun(&self) -> bool {
-        self.0.has_begun()
+        self.machine().has_begun()
     }
 
     #[napi(catch_unwind)]
     pub fn has_parts(&self) -> bool {
-        self.0.has_parts()
+        self.machine().has_parts()
     }
 
     #[napi(catch_unwind)]
-    pub fn set_unconverted(&mut self, attributes: Vec<String>) {
-        self.0.set_unconverted(attributes);
+    pub fn set_unconverted(&self, attributes: Vec<String>) {
+        self.machine().set_unconverted(attributes);
     }
 
     #[napi(catch_unwind)]
-    pub fn apply(&mut self, index: f64, effect: &[u8]) -> Result<()> {
-        self.0.apply([(index as u64, effect)]).map_err(thrown)
+    pub fn apply(&self, index: f64, effect: &[u8]) -> Result<()> {
+        self.machine().apply([(index as u64, effect)]).map_err(thrown)
     }
 
     #[napi(catch_unwind)]
     pub fn snapshot(&self) -> NativeObjectSnapshot {
-        NativeObjectSnapshot(Some(self.0.snapshot()))
+        NativeObjectSnapshot(Some(self.machine().snapshot()))
     }
 
     #[napi(catch_unwind)]
-    pub fn restore(&mut self, loader: &mut NativeObjectLoader) -> Result<()> {
-        self.0.restore(std::mem::take(&mut loader.0)).map_err(thrown)
+    pub fn restore(&self, loader: &mut NativeObjectLoader) -> Result<()> {
+        self.machine().restore(std::mem::take(&mut loader.0)).map_err(thrown)
     }
 
     /// The answer, the attributes that the draft lacks, or null to use the object itself.
     #[napi(catch_unwind)]
-    pub fn begin_query(&mut self, data: &[u8]) -> Option<Either<String, Vec<String>>> {
-        match self.0.begin_query(data) {
+    pub fn begin_query(&self, data: &[u8]) -> Option<Either<String, Vec<String>>> {
+        let step = self.machine().begin_query(data);
+        match step {
             QueryStep::Answer(answer) => Some(Either::A(text(&answer))),
             QueryStep::OnDraft(lacks) => Some(Either::B(lacks)),
             QueryStep::OnObject => None,
@@ -82,18 +92,18 @@ impl NativeObject {
     }
 
     #[napi(catch_unwind)]
-    pub fn end_query(&mut self, result: String) -> String {
-        text(&self.0.end_query(result.as_bytes()))
+    pub fn end_query(&self, result: String) -> String {
+        text(&self.machine().end_query(result.as_bytes()))
     }
 
     #[napi(catch_unwind)]
-    pub fn pass_query_on(&mut self, why: String) -> String {
-        text(&self.0.pass_query_on(&why))
+    pub fn pass_query_on(&self, why: String) -> String {
+        text(&self.machine().pass_query_on(&why))
     }
 
     #[napi(catch_unwind)]
-    pub fn begin_batch(&mut self, requests: Vec<&[u8]>, time_ms: f64, index: f64, term: f64) {
-        self.0.begin_batch(Batch {
+    pub fn begin_batch(&self, requests: Vec<&[u8]>, time_ms: f64, index: f64, term: f64) {
+        self.machine().begin_batch(Batch {
             requests: requests.into_iter().map(Bytes::copy_from_slice).collect(),
             time_ms: time_ms as u64,
             index: index as u64,
@@ -103,8 +113,8 @@ impl NativeObject {
     }
 
     #[napi(catch_unwind)]
-    pub fn next_step(&mut self) -> Option<JsStep> {
-        Some(match self.0.next_step()? {
+    pub fn next_step(&self) -> Option<JsStep> {
+        Some(match self.machine().next_step()? {
             Step::Prepare { index, time_ms, lacks, version } => {
                 (index as f64, time_ms as f64, Either::B(lacks), Either::B(version as f64))
             }
@@ -115,8 +125,8 @@ impl NativeObject {
     }
 
     #[napi(catch_unwind)]
-    pub fn end_step(&mut self, outcome: String, text: String) -> Result<()> {
-        self.0.end_step(match outcome.as_str() {
+    pub fn end_step(&self, outcome: String, text: String) -> Result<()> {
+        self.machine().end_step(match outcome.as_str() {
             "returned" => Outcome::Returned(text.into()),
             "raised" => Outcome::Raised(text.into()),
             "queried" => Outcome::Queried(text.into()),
@@ -128,8 +138,8 @@ impl NativeObject {
     }
 
     #[napi(catch_unwind)]
-    pub fn end_batch(&mut self) -> (Vec<JsResult>, Buffer) {
-        let evaluation = self.0.end_batch();
+    pub fn end_batch(&self) -> (Vec<JsResult>, Buffer) {
+        let evaluation = self.machine().end_batch();
         let results = evaluation.results.iter().map(|result| match result {
             Ok(result) => Either::A(text(result)),
             Err(refusal) => Either::B(vec![refusal.message().to_string()]),
@@ -142,59 +152,67 @@ impl NativeObject {
 #[napi]
 impl NativeObject {
     #[napi(catch_unwind)]
-    pub fn get(&mut self, table: String, identity: String) -> Result<Option<String>> {
-        Ok(self.draft()?.get(table.as_bytes(), identity.as_bytes()).map(|it| text(&it.value)))
+    pub fn get(&self, table: String, identity: String) -> Result<Option<String>> {
+        self.on_draft(|draft| {
+            draft.get(table.as_bytes(), identity.as_bytes()).map(|it| text(&it.value))
+        })
     }
 
     #[napi(catch_unwind)]
-    pub fn has(&mut self, table: String, identity: String) -> Result<bool> {
-        Ok(self.draft()?.get(table.as_bytes(), identity.as_bytes()).is_some())
+    pub fn has(&self, table: String, identity: String) -> Result<bool> {
+        self.on_draft(|draft| draft.get(table.as_bytes(), identity.as_bytes()).is_some())
     }
 
     #[napi(catch_unwind)]
-    pub fn count(&mut self, table: String) -> Result<f64> {
-        Ok(self.draft()?.count(table.as_bytes()) as f64)
+    pub fn count(&self, table: String) -> Result<f64> {
+        self.on_draft(|draft| draft.count(table.as_bytes()) as f64)
     }
 
     /// The position and the identity of the record after a position. Positions begin at 1.
     #[napi(catch_unwind)]
-    pub fn next(&mut self, table: String, after: f64) -> Result<Option<(f64, String)>> {
-        let next = self.draft()?.next(table.as_bytes(), Some(after as u64), false);
-        Ok(next.map(|(position, record)| (position as f64, text(&record.identity))))
+    pub fn next(&self, table: String, after: f64) -> Result<Option<(f64, String)>> {
+        self.on_draft(|draft| {
+            let next = draft.next(table.as_bytes(), Some(after as u64), false);
+            next.map(|(position, record)| (position as f64, text(&record.identity)))
+        })
     }
 
     #[napi(catch_unwind)]
-    pub fn put(&mut self, table: String, identity: String, value: String) -> Result<()> {
-        self.draft()?.put(table.as_bytes(), record((identity, value)));
-        Ok(())
+    pub fn put(&self, table: String, identity: String, value: String) -> Result<()> {
+        self.on_draft(|draft| draft.put(table.as_bytes(), record((identity, value)))).map(drop)
     }
 
     #[napi(catch_unwind)]
-    pub fn remove(&mut self, table: String, identity: String) -> Result<bool> {
-        Ok(self.draft()?.remove(table.as_bytes(), identity.as_bytes()))
+    pub fn remove(&self, table: String, identity: String) -> Result<bool> {
+        self.on_draft(|draft| draft.remove(table.as_bytes(), identity.as_bytes()))
     }
 
     #[napi(catch_unwind)]
-    pub fn replace(&mut self, table: String, records: Vec<(String, String)>) -> Result<()> {
-        self.draft()?.replace(table.as_bytes(), records.into_iter().map(record).collect());
-        Ok(())
+    pub fn replace(&self, table: String, records: Vec<(String, String)>) -> Result<()> {
+        self.on_draft(|draft| {
+            draft.replace(table.as_bytes(), records.into_iter().map(record).collect())
+        })
     }
 
     #[napi(catch_unwind)]
-    pub fn schedule(&mut self, time_ms: f64, call: String) -> Result<f64> {
-        Ok(self.draft()?.schedule(time_ms as u64, call.into()) as f64)
+    pub fn schedule(&self, time_ms: f64, call: String) -> Result<f64> {
+        self.on_draft(|draft| draft.schedule(time_ms as u64, call.into()) as f64)
     }
 
     #[napi(catch_unwind)]
-    pub fn cancel(&mut self, number: f64) -> Result<bool> {
-        Ok(self.draft()?.cancel(number as u64))
+    pub fn cancel(&self, number: f64) -> Result<bool> {
+        self.on_draft(|draft| draft.cancel(number as u64))
     }
 }
 
 impl NativeObject {
-    fn draft(&mut self) -> Result<&mut Draft> {
+    fn machine(&self) -> MutexGuard<'_, ObjectMachine> {
+        self.0.0.lock()
+    }
+
+    fn on_draft<T>(&self, call: impl FnOnce(&mut Draft) -> T) -> Result<T> {
         let outside = || Error::from_reason("the state is used outside of a command or a query");
-        self.0.draft().ok_or_else(outside)
+        self.machine().draft().map(call).ok_or_else(outside)
     }
 }
 

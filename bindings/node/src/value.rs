@@ -1,17 +1,14 @@
-//! Converts values. `lib/argument.ts` prepares the arguments, and `lib/handle.ts` completes the
+//! Converts values. `lib/argument.ts` prepares the arguments, and `lib/decoding.ts` builds the
 //! results, so no code of the program runs during a conversion.
 
-use std::ptr;
-
 use bytes::Bytes;
-use libraft::Error;
-use libraft_shared::{FromArgument, Language, Shape, Value};
+use libraft_shared::{FromArgument, Language, Value};
 use napi::bindgen_prelude::{
     BigInt, External, FromNapiValue, JsValue, Object, ToNapiValue, Unknown,
 };
-use napi::{Env, Result, ValueType, check_status, sys};
+use napi::{Env, Result, ValueType, sys};
 
-use crate::columns::{Row, pack};
+use crate::encoding::{Encoder, describe};
 
 /// `Number.MAX_SAFE_INTEGER`. A larger number may have been rounded.
 const SAFE_INTEGER_MAX: f64 = ((1u64 << 53) - 1) as f64;
@@ -29,7 +26,7 @@ impl Js {
 }
 
 pub fn settled(result: libraft::Result<Value>) -> Settled {
-    (result.is_ok(), Js(result.unwrap_or_else(|error| Value::Error(error.into()))))
+    (result.is_ok(), Js(result.unwrap_or_else(describe)))
 }
 
 pub fn values(list: Vec<Js>) -> Vec<Value> {
@@ -50,7 +47,7 @@ impl FromNapiValue for Js {
 
 impl ToNapiValue for Js {
     unsafe fn to_napi_value(env: sys::napi_env, value: Js) -> Result<sys::napi_value> {
-        to_javascript(&Env::from_raw(env), value.0).map(|converted| converted.raw())
+        Encoder::of([value.0]).finish(&Env::from_raw(env), &mut []).map(|encoded| encoded.raw())
     }
 }
 
@@ -80,98 +77,4 @@ fn from_javascript(value: Unknown) -> Result<Value> {
             }
         }
     })
-}
-
-fn to_javascript(env: &Env, value: Value) -> Result<Unknown<'_>> {
-    match value {
-        Value::Nothing | Value::Path(_) | Value::Other(_) => ().into_unknown(env),
-        Value::Flag(flag) => flag.into_unknown(env),
-        Value::Number(number) => (number as f64).into_unknown(env),
-        Value::Float(number) => number.into_unknown(env),
-        Value::Id(id) => BigInt::from(id).into_unknown(env),
-        Value::Duration(duration) => (duration.as_millis() as f64).into_unknown(env),
-        Value::Text(text) => text.into_unknown(env),
-        Value::Bytes(bytes) => buffer(env, &bytes),
-        Value::List(items) => items.into_iter().map(Js).collect::<Vec<_>>().into_unknown(env),
-        Value::Map(fields) => object(env, fields),
-        Value::Record(shape, fields) => record(env, shape, fields),
-        Value::Completion(done) => {
-            let mut object = Object::new(env)?;
-            object.set("$completion", pack(env, [Row::of_completion(0, &done)].into_iter())?)?;
-            object.into_unknown(env)
-        }
-        Value::Error(error) => object(env, [("$error", describe(*error))]),
-        Value::Object(ref object) => handle(env, object.class(), value),
-        Value::Encoded(_) => handle(env, "", value),
-    }
-}
-
-fn record<'env>(env: &'env Env, shape: &Shape, fields: Vec<Value>) -> Result<Unknown<'env>> {
-    let names = shape.fields.iter().map(|name| Language::Node.spell(name));
-    match shape.variant.map(|(name, _)| kebab_case(name)) {
-        Some(name) if shape.name == "Code" => {
-            name.to_uppercase().replace('-', "_").into_unknown(env)
-        }
-        Some(name) if shape.is_constant => name.into_unknown(env),
-        name => {
-            let kind = name.map(|name| ("kind", Value::Text(name)));
-            object(env, kind.into_iter().chain(names.zip(fields)))
-        }
-    }
-}
-
-/// Omits the fields that have no value.
-fn object(
-    env: &Env,
-    fields: impl IntoIterator<Item = (impl AsRef<str>, Value)>,
-) -> Result<Unknown<'_>> {
-    let mut object = Object::new(env)?;
-    for (name, value) in fields {
-        if !matches!(value, Value::Nothing) {
-            object.set(name, Js(value))?;
-        }
-    }
-    object.into_unknown(env)
-}
-
-fn handle<'env>(env: &'env Env, class: &str, value: Value) -> Result<Unknown<'env>> {
-    let mut object = Object::new(env)?;
-    object.set("$class", class)?;
-    object.set("external", External::new(value))?;
-    object.into_unknown(env)
-}
-
-fn describe(error: Error) -> Value {
-    map([
-        ("code", error.code.into()),
-        ("message", Value::Text(Language::Node.message(&error))),
-        ("outcome", error.outcome.into()),
-        ("retriable", Value::Flag(error.retriable())),
-        ("leader", error.leader.map_or(Value::Nothing, Value::from)),
-        ("problem", error.problem.map_or(Value::Nothing, |problem| Value::from(*problem))),
-    ])
-}
-
-fn buffer<'env>(env: &'env Env, bytes: &[u8]) -> Result<Unknown<'env>> {
-    let data = bytes.as_ptr().cast();
-    let mut value = ptr::null_mut();
-    // SAFETY: this is the thread of `env`, and `data` is valid for its length. The output for the
-    // address of the copy may be null.
-    check_status!(unsafe {
-        sys::napi_create_buffer_copy(env.raw(), bytes.len(), data, ptr::null_mut(), &mut value)
-    })?;
-    // SAFETY: `value` is the buffer made above.
-    Ok(unsafe { Unknown::from_raw_unchecked(env.raw(), value) })
-}
-
-/// `PreCandidate` as `pre-candidate`.
-fn kebab_case(name: &str) -> String {
-    let mut kebab = String::new();
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() && !kebab.is_empty() {
-            kebab.push('-');
-        }
-        kebab.push(letter.to_ascii_lowercase());
-    }
-    kebab
 }

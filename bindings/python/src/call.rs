@@ -18,9 +18,6 @@ use crate::value::to_python;
 /// How often a waiting thread checks for signals, such as Ctrl-C.
 const BETWEEN_SIGNAL_CHECKS: Duration = Duration::from_millis(100);
 
-/// From this number of waiters on, a call looks for cancelled ones and removes them.
-const PRUNE_FROM: usize = 32;
-
 /// The result of a successful call.
 pub enum Success {
     Completion(libraft::Completion),
@@ -47,14 +44,14 @@ impl Call {
     }
 
     /// Only the first completion counts.
-    pub fn complete(self: &Arc<Call>, outcome: Result<Success, Error>) {
+    pub fn complete(&self, outcome: Result<Success, Error>) {
         let _ = self.outcome.set(outcome);
         // Take the lock before notifying: a thread checks the outcome under this lock before it
         // waits, so it cannot miss the notification.
         let waiters = std::mem::take(&mut *self.waiters.lock());
         self.completed.notify_all();
         for (mailbox, listener) in waiters {
-            mailbox.push(listener, self.clone());
+            mailbox.push(listener);
         }
     }
 
@@ -88,34 +85,23 @@ impl Call {
     }
 
     /// Notifies `listener` through `mailbox` when the call is done.
-    pub fn notify(self: &Arc<Call>, py: Python<'_>, mailbox: Mailbox, listener: Listener) {
-        let waiting = self.add_waiter(mailbox, listener);
-        // A program that awaits the call again and again with a timeout leaves a waiter each time.
-        if waiting >= PRUNE_FROM && waiting.is_power_of_two() {
-            self.remove_waiters(|listener| listener.is_cancelled(py));
+    pub fn notify(&self, mailbox: Mailbox, listener: Listener) {
+        let mut waiters = self.waiters.lock();
+        if !self.is_done() {
+            return waiters.push((mailbox, listener));
         }
+        drop(waiters);
+        mailbox.push(listener);
     }
 
-    /// Returns their number. `is_unwanted` may call Python, so it runs without the lock.
-    pub fn remove_waiters(self: &Arc<Call>, is_unwanted: impl Fn(&Listener) -> bool) -> usize {
+    /// `is_unwanted` may call Python, so it runs without the lock.
+    pub fn remove_waiters(&self, is_unwanted: impl Fn(&Listener) -> bool) -> Vec<Listener> {
         let waiters = std::mem::take(&mut *self.waiters.lock());
         let (removed, kept): (Vec<_>, _) = waiters.into_iter().partition(|it| is_unwanted(&it.1));
         for (mailbox, listener) in kept {
-            self.add_waiter(mailbox, listener);
+            self.notify(mailbox, listener);
         }
-        removed.len()
-    }
-
-    /// Returns the number of waiters, or 0 if the call is done.
-    fn add_waiter(self: &Arc<Call>, mailbox: Mailbox, listener: Listener) -> usize {
-        let mut waiters = self.waiters.lock();
-        if !self.is_done() {
-            waiters.push((mailbox, listener));
-            return waiters.len();
-        }
-        drop(waiters);
-        mailbox.push(listener, self.clone());
-        0
+        removed.into_iter().map(|(_, listener)| listener).collect()
     }
 
     /// Creates the result anew for each caller. If a future kept its exception, the frames of the

@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use libraft::{Canceller, Code, Error};
-use pyo3::exceptions::PyStopIteration;
 use pyo3::prelude::*;
-use pyo3::{IntoPyObjectExt, intern};
 
 use crate::call::{Call, Success};
 use crate::dispatch::check_may_block;
 use crate::error::{OrRaise, invalid};
 use crate::mailbox::{Listener, Mailbox};
+use crate::waiter::Waiter;
 
 /// The result of a call, which may still be in progress. Await it on any event loop, or call
 /// `result` on a thread that may block.
@@ -106,10 +105,11 @@ impl Future {
     /// Removes a callback that is not due yet, and returns how often it had been added.
     fn remove_done_callback(&self, callback: &Bound<'_, PyAny>) -> PyResult<usize> {
         self.call.process.check().or_raise(callback.py())?;
-        Ok(self.call.remove_waiters(|listener| match listener {
+        let removed = self.call.remove_waiters(|listener| match listener {
             Listener::Callback { key, .. } => callback.eq(key).unwrap_or(false),
-            Listener::Awaiting(_) => false,
-        }))
+            Listener::Task(_) => false,
+        });
+        Ok(removed.len())
     }
 
     /// A `concurrent.futures.Future` with the same result, for `wait` and `as_completed` there.
@@ -118,8 +118,8 @@ impl Future {
         imported!(this.py(), "libraft._futures", "as_concurrent")?.call1((this,))
     }
 
-    fn _notify(&self, py: Python<'_>, mailbox: &Mailbox, function: Py<PyAny>, key: Py<PyAny>) {
-        self.call.notify(py, mailbox.clone(), Listener::Callback { function, key });
+    fn _notify(&self, mailbox: &Mailbox, function: Py<PyAny>, key: Py<PyAny>) {
+        self.call.notify(mailbox.clone(), Listener::Callback { function, key });
     }
 
     #[staticmethod]
@@ -134,20 +134,9 @@ impl Future {
         Future { call: self.call.clone(), node: self.node, cancel: Cancel::Nothing }
     }
 
-    fn __await__<'py>(this: &Bound<'py, Future>) -> PyResult<Bound<'py, PyAny>> {
-        let py = this.py();
-        let Future { call, cancel, .. } = this.get();
-        call.process.check().or_raise(py)?;
-        if call.is_done() {
-            return Ready(call.result(py)?.unbind()).into_bound_py_any(py);
-        }
-        let event_loop = imported!(py, "asyncio", "get_running_loop")?.call0()?;
-        let waiter = event_loop.call_method0(intern!(py, "create_future"))?;
-        call.notify(py, Mailbox::of(&event_loop)?, Listener::Awaiting(waiter.clone().unbind()));
-        if let Cancel::Call(_) = cancel {
-            return imported!(py, "libraft._futures", "await_or_cancel")?.call1((this, waiter));
-        }
-        waiter.call_method0(intern!(py, "__await__"))
+    fn __await__(this: &Bound<'_, Future>) -> PyResult<Waiter> {
+        this.get().call.process.check().or_raise(this.py())?;
+        Waiter::new(this)
     }
 
     fn __repr__(&self) -> &'static str {
@@ -174,20 +163,5 @@ impl Future {
         check_may_block(py, self.node)?;
         let timeout = timeout.and_then(|it| Duration::try_from_secs_f64(it.max(0.0)).ok());
         self.call.wait(py, timeout.and_then(|timeout| Instant::now().checked_add(timeout)))
-    }
-}
-
-/// The iterator of an `await` that need not suspend.
-#[pyclass(frozen)]
-struct Ready(Py<PyAny>);
-
-#[pymethods]
-impl Ready {
-    fn __iter__(this: Py<Ready>) -> Py<Ready> {
-        this
-    }
-
-    fn __next__(&self, py: Python<'_>) -> PyResult<()> {
-        Err(PyStopIteration::new_err((self.0.clone_ref(py),)))
     }
 }

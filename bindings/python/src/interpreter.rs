@@ -5,7 +5,7 @@
 //! attached at once, so that protects no state. It still waits for all of them before a fork or a
 //! garbage collection, so the rules about blocking while attached are the same.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -18,6 +18,20 @@ use pyo3::prelude::*;
 /// Set when the interpreter is about to end: no library thread may enter it any more.
 static ENDED: AtomicBool = AtomicBool::new(false);
 
+thread_local! {
+    /// This thread is in [`stay_attached`], where it must not sleep with the interpreter's lock.
+    static IS_STAYING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Like [`attach`], around several callbacks.
+pub fn stay_attached(callbacks: &mut dyn FnMut()) {
+    attach(|_| {
+        IS_STAYING.set(true);
+        callbacks();
+        IS_STAYING.set(false);
+    });
+}
+
 /// Runs `body` attached to the interpreter, on a library thread. If the interpreter is already
 /// ending, the thread sleeps here until the process ends, which is soon.
 pub fn attach<R>(body: impl FnOnce(Python<'_>) -> R) -> R {
@@ -27,7 +41,7 @@ pub fn attach<R>(body: impl FnOnce(Python<'_>) -> R) -> R {
 /// Runs `body` attached to the interpreter, on any thread. None if the interpreter is already
 /// ending.
 pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
-    if has_ended() {
+    if has_ended() && !IS_STAYING.get() {
         return None;
     }
     // SAFETY: this only reads a thread-local value, and needs no attached thread.

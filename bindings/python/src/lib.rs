@@ -39,9 +39,11 @@ mod machine;
 mod mailbox;
 mod node;
 mod objects;
+mod plain;
 mod snapshot;
 mod storage;
 mod value;
+mod waiter;
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(Runtime::create);
 
@@ -87,7 +89,9 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(storage::wrap_storage, module)?)?;
     module.add_function(wrap_pyfunction!(storage::is_storage_call_cancelled, module)?)?;
     module.add_function(wrap_pyfunction!(objects::allow_test_clock, module)?)?;
-    module.add_function(wrap_pyfunction!(objects::is_plain_json, module)?)?;
+    module.add_function(wrap_pyfunction!(plain::plain_json, module)?)?;
+    module.add_function(wrap_pyfunction!(plain::parse_plain, module)?)?;
+    module.add_function(wrap_pyfunction!(plain::unpickle_plain, module)?)?;
     module.add("EVALUATES_FROM_LEVEL", libraft::machine::EVALUATES_FROM_LEVEL)?;
     module.add("OBJECT_SNAPSHOT_MAGIC", libraft_shared::objects::SNAPSHOT_MAGIC)?;
     module.add_class::<objects::NativeObject>()?;

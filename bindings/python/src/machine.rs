@@ -9,12 +9,13 @@ use libraft::machine::{
 };
 use libraft::{Bytes, Cancellation, GroupId, Machine};
 use libraft_shared::Failures;
-use libraft_shared::objects::call_identity;
+use libraft_shared::objects::{SharedObject, call_identity};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList};
 
 use crate::callback::{Describe, ask, of_evaluate, with_trace};
-use crate::interpreter::try_attach;
+use crate::interpreter::{stay_attached, try_attach};
+use crate::objects::NativeObject;
 use crate::snapshot::{NativeReader, NativeWriter};
 use crate::{entry, value};
 
@@ -35,7 +36,10 @@ pub fn adopt(adapter: &Bound<'_, PyAny>, group: (Failures, GroupId)) -> PyResult
     let has_concurrent_queries = holds("has_concurrent_queries")?;
     let program = Program { adapter: adapter.clone().unbind(), group, guard: OnceLock::new() };
     let program = Arc::new(program);
-    let machine = Machine::deferred(Handler {
+    let records = adapter.getattr("records")?;
+    let object = records.cast::<NativeObject>().ok().map(|it| it.get().0.clone());
+    let mut machine = Machine::deferred(Handler {
+        object: object.clone(),
         program,
         kind,
         restores_asynchronously,
@@ -43,7 +47,12 @@ pub fn adopt(adapter: &Bound<'_, PyAny>, group: (Failures, GroupId)) -> PyResult
         has_concurrent_queries,
         evaluates_from: value::read(&adapter.getattr("evaluates_from")?, "evaluates_from")?,
         alarm: adapter.getattr("alarm")?.cast::<NativeAlarm>()?.get().0.clone(),
-    });
+    })
+    // Otherwise each query would wait for the interpreter's lock anew.
+    .with_query_scope(stay_attached);
+    if let Some(object) = object {
+        machine = machine.quick_if(Box::new(move |entries| object.is_brief(entries)));
+    }
     Ok(if holds("is_object")? { machine.with_call_identity(call_identity) } else { machine })
 }
 
@@ -75,6 +84,7 @@ impl NativeAlarm {
 }
 
 struct Handler {
+    object: Option<SharedObject>,
     program: Arc<Program>,
     kind: MachineKind,
     restores_asynchronously: bool,
@@ -108,6 +118,11 @@ impl RequestHandler for Handler {
     }
 
     fn handle(&mut self, request: Request) {
+        let request = match &self.object {
+            Some(object) => object.apply_if_brief(request),
+            None => Some(request),
+        };
+        let Some(request) = request else { return };
         match request {
             Request::Open(reply) if self.kind != MachineKind::OnDisk => {
                 reply.send(Ok(Opened::default()));
@@ -226,7 +241,9 @@ impl Callback<'_> {
                 let fields = (requests, time_ms, index, term, machine_version);
                 adapter.call_method1(pyo3::intern!(py, "evaluate"), fields)
             }
-            Argument::Data(data) => adapter.call_method1(name, (PyBytes::new(py, &data),)),
+            Argument::Data(data) => {
+                adapter.call_method1(pyo3::intern!(py, "query"), (PyBytes::new(py, &data),))
+            }
             Argument::Writer(writer) => {
                 adapter.call_method1(name, (self.view, NativeWriter::new(writer, cancellation)))
             }

@@ -8,33 +8,31 @@ use std::io;
 use std::sync::Arc;
 
 use libraft_shared::{EventFd, Queue};
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyWeakrefMethods, PyWeakrefReference};
 
-use crate::call::Call;
 use crate::interpreter::Process;
+use crate::waiter::SuspendedTask;
+
+/// After this many completions, the event loop gets a turn.
+const DELIVERIES_MAX: usize = 256;
 
 /// The completions for one consumer. The limits on pending calls also limit their number.
 #[pyclass(frozen, module = "libraft._libraft")]
 #[derive(Clone)]
 pub struct Mailbox {
-    queue: Arc<Queue<(Listener, Arc<Call>), EventFd>>,
+    queue: Arc<Queue<Listener, EventFd>>,
     process: Process,
 }
 
 /// What receives a completion.
 pub enum Listener {
-    /// An asyncio future, which gets the call's result.
-    Awaiting(Py<PyAny>),
+    Task(SuspendedTask),
     /// A function without arguments, and what `remove_done_callback` knows it by.
-    Callback { function: Py<PyAny>, key: Py<PyAny> },
-}
-
-impl Listener {
-    pub fn is_cancelled(&self, py: Python<'_>) -> bool {
-        matches!(self, Listener::Awaiting(future) if is_done(future.bind(py)))
-    }
+    Callback {
+        function: Py<PyAny>,
+        key: Py<PyAny>,
+    },
 }
 
 thread_local! {
@@ -61,8 +59,8 @@ impl Mailbox {
     }
 
     /// Adds a completion, or drops it if the mailbox is closed.
-    pub fn push(&self, listener: Listener, call: Arc<Call>) {
-        let _ = self.queue.push((listener, call));
+    pub fn push(&self, listener: Listener) {
+        let _ = self.queue.push(listener);
     }
 }
 
@@ -78,21 +76,21 @@ impl Mailbox {
         self.queue.waker().number()
     }
 
-    /// Completes the futures that tasks await, and returns the callbacks that are due.
-    fn deliver(&self, py: Python<'_>) -> Vec<Py<PyAny>> {
-        let mut callbacks = Vec::new();
-        for (listener, call) in self.queue.take_all() {
+    /// Resumes the tasks whose calls are done, and passes each callback that is due to `run`. The
+    /// rest stay in the mailbox meanwhile, since a task may end the event loop, or run it.
+    fn deliver(&self, run: &Bound<'_, PyAny>) -> PyResult<()> {
+        for listener in std::iter::from_fn(|| self.queue.pop()).take(DELIVERIES_MAX) {
             match listener {
-                Listener::Awaiting(future) => complete(future.bind(py), &call),
-                Listener::Callback { function, .. } => callbacks.push(function),
+                Listener::Task(task) => task.resume(run.py())?,
+                Listener::Callback { function, .. } => drop(run.call1((function,))?),
             }
         }
-        callbacks
+        Ok(())
     }
 
     /// Adds a callback that is due at once.
     fn post(&self, py: Python<'_>, function: Py<PyAny>) {
-        self.push(Listener::Callback { function, key: py.None() }, Arc::default());
+        self.push(Listener::Callback { function, key: py.None() });
     }
 
     /// Drops all completions, also later ones.
@@ -100,21 +98,4 @@ impl Mailbox {
         self.queue.close();
         drop(self.queue.take_all());
     }
-}
-
-/// Completes an asyncio future, unless it was cancelled.
-fn complete(future: &Bound<'_, PyAny>, call: &Call) {
-    let py = future.py();
-    let completed = match call.result(py) {
-        Ok(value) => future.call_method1(intern!(py, "set_result"), (value,)),
-        Err(error) => future.call_method1(intern!(py, "set_exception"), (error.into_value(py),)),
-    };
-    match completed {
-        Err(error) if !is_done(future) => error.write_unraisable(py, Some(future)),
-        _ => {}
-    }
-}
-
-fn is_done(future: &Bound<'_, PyAny>) -> bool {
-    future.call_method0("done").and_then(|done| done.is_truthy()).unwrap_or(false)
 }

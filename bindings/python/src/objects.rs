@@ -3,23 +3,22 @@
 use std::io::Write as _;
 
 use libraft::Bytes;
-use libraft::internals::lock::Mutex;
+use libraft::internals::lock::{Mutex, MutexGuard};
 use libraft::machine::{Batch, MachineError};
 use libraft_shared::objects::{
-    self, Class, Draft, ObjectMachine, Outcome, QueryStep, Record, Snapshot, SnapshotLoader, Step,
+    self, Class, Draft, ObjectMachine, Outcome, QueryStep, Record, SharedObject, Snapshot,
+    SnapshotLoader, Step,
 };
 use pyo3::IntoPyObjectExt as _;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
-use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString};
+use pyo3::types::PyBytes;
 
 use crate::error::invalid;
 use crate::machine::NativeAlarm;
 use crate::snapshot::{NativeReader, NativeWriter};
 
-/// How deep the arrays and objects of an argument or a result may nest.
-const DEPTH_MAX: usize = 60;
 const READ_BYTES: usize = 1 << 20;
 
 /// The position, the identity and the key of a record.
@@ -28,11 +27,15 @@ type PyPlace<'py> = (u64, Bound<'py, PyBytes>, Bound<'py, PyBytes>);
 type PyRecord<'py> = (Bound<'py, PyBytes>, Bound<'py, PyBytes>, Bound<'py, PyBytes>);
 
 #[pyclass(frozen, module = "libraft._libraft")]
-pub struct NativeObject(Mutex<ObjectMachine>);
+pub struct NativeObject(pub SharedObject);
 
 impl NativeObject {
+    fn machine(&self) -> MutexGuard<'_, ObjectMachine> {
+        self.0.0.lock()
+    }
+
     fn on_draft<T>(&self, py: Python<'_>, call: impl FnOnce(&mut Draft) -> T) -> PyResult<T> {
-        let done = self.0.lock().draft().map(call);
+        let done = self.machine().draft().map(call);
         done.ok_or_else(|| invalid(py, "the state is used outside of a command or a query"))
     }
 }
@@ -53,32 +56,32 @@ impl NativeObject {
             attributes: attributes.into_iter().collect(),
             defaults: defaults.into_iter().collect(),
         };
-        NativeObject(Mutex::new(ObjectMachine::new(class, alarm.0.clone())))
+        NativeObject(SharedObject(Mutex::new(ObjectMachine::new(class, alarm.0.clone())).into()))
     }
 
     fn has_begun(&self) -> bool {
-        self.0.lock().has_begun()
+        self.machine().has_begun()
     }
 
     fn is_unconverted(&self) -> bool {
-        self.0.lock().is_unconverted()
+        self.machine().is_unconverted()
     }
 
     fn has_parts(&self) -> bool {
-        self.0.lock().has_parts()
+        self.machine().has_parts()
     }
 
     fn set_unconverted(&self, attributes: Vec<String>) {
-        self.0.lock().set_unconverted(attributes);
+        self.machine().set_unconverted(attributes);
     }
 
     fn apply(&self, py: Python<'_>, effects: Vec<(u64, PyBackedBytes)>) -> PyResult<()> {
         let effects = effects.iter().map(|(index, effect)| (*index, &effect[..]));
-        py.detach(|| self.0.lock().apply(effects)).map_err(raised)
+        py.detach(|| self.machine().apply(effects)).map_err(raised)
     }
 
     fn snapshot(&self) -> NativeObjectSnapshot {
-        NativeObjectSnapshot(Mutex::new(Some(self.0.lock().snapshot())))
+        NativeObjectSnapshot(Mutex::new(Some(self.machine().snapshot())))
     }
 
     /// Reads the rest of a snapshot, behind its magic.
@@ -88,7 +91,7 @@ impl NativeObject {
             let chunk = reader.read(py, READ_BYTES)?;
             let chunk = chunk.as_bytes();
             if chunk.is_empty() {
-                return py.detach(|| self.0.lock().restore(loader)).map_err(raised);
+                return py.detach(|| self.machine().restore(loader)).map_err(raised);
             }
             py.detach(|| loader.push(chunk)).map_err(raised)?;
         }
@@ -96,7 +99,7 @@ impl NativeObject {
 
     /// The answer, None to use the object itself, or the attributes that the draft lacks.
     fn begin_query<'py>(&self, py: Python<'py>, data: &[u8]) -> PyResult<Bound<'py, PyAny>> {
-        let step = self.0.lock().begin_query(data);
+        let step = self.machine().begin_query(data);
         match step {
             QueryStep::Answer(answer) => answer[..].into_bound_py_any(py),
             QueryStep::OnObject => Ok(py.None().into_bound(py)),
@@ -105,22 +108,22 @@ impl NativeObject {
     }
 
     fn pass_query_on(&self, why: &str) -> Vec<u8> {
-        self.0.lock().pass_query_on(why)
+        self.machine().pass_query_on(why)
     }
 
     fn end_query(&self, result: &[u8]) -> Vec<u8> {
-        self.0.lock().end_query(result)
+        self.machine().end_query(result)
     }
 
     fn begin_batch(&self, requests: Vec<PyBackedBytes>, time_ms: u64, index: u64, term: u64) {
         let requests = requests.iter().map(|request| Bytes::copy_from_slice(request)).collect();
-        self.0.lock().begin_batch(Batch { requests, time_ms, index, term, machine_version: 0 });
+        self.machine().begin_batch(Batch { requests, time_ms, index, term, machine_version: 0 });
     }
 
     /// The index, the time, and either a call and whether it is a timer's, or the attributes that
     /// the state lacks and its version.
     fn next_step<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
-        let step = self.0.lock().next_step();
+        let step = self.machine().next_step();
         let convert = |step| match step {
             Step::Prepare { index, time_ms, lacks, version } => {
                 (index, time_ms, lacks, version).into_bound_py_any(py)
@@ -142,7 +145,7 @@ impl NativeObject {
             "not yet" => Outcome::NotYet,
             _ => return Err(invalid(py, format!("{outcome} is no outcome"))),
         };
-        self.0.lock().end_step(outcome);
+        self.machine().end_step(outcome);
         Ok(())
     }
 
@@ -151,7 +154,7 @@ impl NativeObject {
         &self,
         py: Python<'py>,
     ) -> PyResult<(Vec<Bound<'py, PyAny>>, Bound<'py, PyBytes>)> {
-        let evaluation = self.0.lock().end_batch();
+        let evaluation = self.machine().end_batch();
         let results = evaluation.results.iter().map(|result| match result {
             Ok(result) => result[..].into_bound_py_any(py),
             Err(refusal) => refusal.message().into_bound_py_any(py),
@@ -191,7 +194,7 @@ impl NativeObject {
         Ok(next.map(|(at, it)| (at, PyBytes::new(py, &it.identity), PyBytes::new(py, &it.key))))
     }
 
-    fn put(&self, py: Python<'_>, table: &[u8], record: PyRecord<'_>) -> PyResult<()> {
+    fn put(&self, py: Python<'_>, table: &[u8], record: PyRecord<'_>) -> PyResult<bool> {
         self.on_draft(py, |draft| draft.put(table, to_record(&record)))
     }
 
@@ -239,30 +242,4 @@ fn raised(error: MachineError) -> PyErr {
 #[pyfunction]
 pub fn allow_test_clock() {
     objects::allow_test_clock();
-}
-
-/// Whether JSON gives the value back as it is.
-#[pyfunction]
-pub fn is_plain_json(value: &Bound<'_, PyAny>) -> bool {
-    is_plain(value, DEPTH_MAX)
-}
-
-fn is_plain(value: &Bound<'_, PyAny>, depth_left: usize) -> bool {
-    let is_text = |it: &Bound<'_, PyAny>| it.is_exact_instance_of::<PyString>();
-    if let Ok(list) = value.cast_exact::<PyList>() {
-        depth_left > 0 && list.iter().all(|item| is_plain(&item, depth_left - 1))
-    } else if let Ok(dict) = value.cast_exact::<PyDict>() {
-        // Another thread may change a dict meanwhile, at which its iterator would panic.
-        let is_plain_item = |item: Bound<'_, PyAny>| {
-            let pair = item.extract::<(Bound<'_, PyAny>, Bound<'_, PyAny>)>();
-            pair.is_ok_and(|(key, item)| is_text(&key) && is_plain(&item, depth_left - 1))
-        };
-        depth_left > 0 && dict.items().iter().all(is_plain_item)
-    } else if let Ok(number) = value.cast_exact::<PyFloat>() {
-        number.value().is_finite()
-    } else if value.is_exact_instance_of::<PyInt>() {
-        value.extract::<i64>().is_ok()
-    } else {
-        is_text(value) || value.is_none() || value.is_instance_of::<PyBool>()
-    }
 }

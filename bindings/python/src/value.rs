@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use libraft::{Bytes, Code, Error};
 use libraft_shared::{FromArgument, Language, Shape, Value};
-use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{IntoPyDict, PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList};
 use pyo3::types::{PyMemoryView, PyString, PyTuple, PyType};
+use pyo3::{IntoPyObjectExt, ffi};
 
 use crate::error::{OrRaise, new_exception, wrong_type};
 use crate::group::Completion;
@@ -139,13 +140,40 @@ fn record<'py>(
     shape: &Shape,
     fields: Vec<Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    let Some((variant, _)) = shape.variant else {
-        let class = imported!(py, "libraft.records", "__dict__")?.get_item(shape.name)?;
-        return class.call1(PyTuple::new(py, fields)?);
-    };
+    let Some((variant, _)) = shape.variant else { return dataclass(py, shape, fields) };
     if shape.is_constant {
         return imported!(py, "libraft._values", "constant")?.call1((shape.name, variant));
     }
     let fields = shape.fields.iter().zip(fields).into_py_dict(py)?;
     imported!(py, "libraft._values", "variant")?.call1((shape.name, variant, fields))
+}
+
+/// Does what the `__init__` of a frozen dataclass does, in a fifth of its time.
+fn dataclass<'py>(
+    py: Python<'py>,
+    shape: &Shape,
+    fields: Vec<Bound<'py, PyAny>>,
+) -> PyResult<Bound<'py, PyAny>> {
+    static LAYOUTS: PyOnceLock<Py<PyDict>> = PyOnceLock::new();
+    let layouts = LAYOUTS.get_or_init(py, || PyDict::new(py).unbind()).bind(py);
+    let (class, names): (Bound<PyAny>, Bound<PyTuple>) = match layouts.get_item(shape.id)? {
+        Some(layout) => layout.extract()?,
+        None => {
+            let class = imported!(py, "libraft.records", "__dict__")?.get_item(shape.name)?;
+            let names = class.getattr("__match_args__")?.cast_into()?;
+            layouts.set_item(shape.id, (&class, &names))?;
+            (class, names)
+        }
+    };
+    assert_eq!(names.len(), fields.len(), "a dataclass has the fields of its shape");
+    let record = imported!(py, "libraft._values", "new_object")?.call1((class,))?;
+    for (name, field) in names.iter_borrowed().zip(fields) {
+        // SAFETY: the thread is attached, and holds a reference to each of the three.
+        if unsafe { ffi::PyObject_GenericSetAttr(record.as_ptr(), name.as_ptr(), field.as_ptr()) }
+            < 0
+        {
+            return Err(PyErr::fetch(py));
+        }
+    }
+    Ok(record)
 }

@@ -236,3 +236,38 @@ def test_asking_again_and_again_leaves_nothing_behind(
         assert (await future).index > 0
 
     asyncio.run(program())
+
+
+def test_a_task_that_ends_the_event_loop_loses_no_result_of_another(
+    group: libraft.Group, gate: threading.Event
+) -> None:
+    async def wait(future: libraft.Future[Any], ends_loop: bool) -> int:
+        done = await future
+        if ends_loop:
+            raise KeyboardInterrupt
+        return int(done.index)
+
+    future = group.propose(b"x")
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        first, second = (loop.create_task(wait(future, ends)) for ends in (True, False))
+        loop.call_soon(gate.set)
+        with pytest.raises(KeyboardInterrupt):
+            loop.run_until_complete(second)
+        assert isinstance(first.exception(), KeyboardInterrupt)
+        assert loop.run_until_complete(asyncio.wait_for(second, TIMEOUT_S)) == future.result().index
+
+
+def test_a_cancelled_task_gets_the_message_and_others_keep_waiting(
+    group: libraft.Group, gate: threading.Event
+) -> None:
+    async def program() -> None:
+        future = group.propose(b"x")
+        cancelled, other = asyncio.ensure_future(future), asyncio.ensure_future(future)
+        await asyncio.sleep(0)
+        cancelled.cancel("enough")
+        with pytest.raises(asyncio.CancelledError, match="enough"):
+            await cancelled
+        gate.set()
+        assert (await other).index == future.result().index
+
+    asyncio.run(program())

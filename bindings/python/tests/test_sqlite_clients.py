@@ -194,6 +194,23 @@ def test_a_query_is_bounded_in_size_and_time(
         client.query(f"{ENDLESS} SELECT count(*) FROM n")
 
 
+def test_queries_share_a_connection_that_keeps_its_limits_and_serves_no_read(
+    member: Database, machine: Pausing, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    large = "SELECT length(randomblob(5000000))"
+    prepared: list[object] = []
+    restrict = queries.restrict
+    monkeypatch.setattr(queries, "restrict", lambda it: (prepared.append(it), restrict(it)))
+    for cents in (1, 2, 3):
+        member.propose(cents)
+        assert member.query(CENTS)[-1] == (cents,)
+        with member.read() as connection:
+            assert connection.execute(large).fetchone()[0] == 5000000
+    assert len(prepared) == 1
+    with fails(Code.QUERY_FAILED, "too big"):
+        member.query(large)
+
+
 def test_a_slow_query_holds_up_no_command(
     client: DatabaseClient, member: Database, machine: Pausing, monkeypatch: pytest.MonkeyPatch
 ) -> None:

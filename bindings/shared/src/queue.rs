@@ -36,7 +36,7 @@ struct State<T> {
     items: VecDeque<T>,
     /// `wake` was called, and `reset` was not called since.
     is_woken: bool,
-    /// A thread is in `wait`. Notifying costs a system call, which is skipped otherwise.
+    /// A thread is in `wait`, and has not been notified.
     has_sleeper: bool,
     is_closed: bool,
 }

@@ -2,11 +2,13 @@
 
 import { once } from 'node:events';
 import { Alarm } from '../alarm';
+import type { Awaitable } from '../callback';
 import type { Entry } from '../columns';
 import { describeBriefly, describeCause, invalidArgument } from '../error';
 import type { Batch, Evaluation } from '../evaluation';
 import type { SnapshotReader, SnapshotWriter } from '../machine';
 import { IS_OBJECT } from '../machine-host';
+import type { External } from '../native';
 import { checkClass, save, textOf } from '../plain';
 import { Refusal } from '../results';
 import { lineageOf } from './class';
@@ -42,8 +44,6 @@ export class ObjectStateMachine {
   readonly machineVersion: number;
   /** @internal */
   readonly types: Types;
-  /** @internal */
-  readonly [IS_OBJECT] = true;
   readonly #methods: ClassMethods;
   readonly #native: NativeObject;
   readonly #layout: Layout;
@@ -76,6 +76,11 @@ export class ObjectStateMachine {
       const advice = 'Use plain properties and methods, or write saveSnapshot() yourself';
       throw invalidArgument(`the object cannot be stored: ${(error as Error).message}. ${advice}`);
     }
+  }
+
+  /** @internal */
+  [IS_OBJECT](): External | undefined {
+    return this.apply === ObjectStateMachine.prototype.apply ? this.#native.shared() : undefined;
   }
 
   async evaluate({ requests, timeMs, index, term, machineVersion }: Batch): Promise<Evaluation> {
@@ -125,7 +130,8 @@ export class ObjectStateMachine {
     }
   }
 
-  async query(data: Uint8Array): Promise<string> {
+  /** It returns no promise if it need not, so that many queries run in one turn. */
+  query(data: Uint8Array): Awaitable<string> {
     const step = this.#native.beginQuery(data);
     if (typeof step === 'string') return step;
     const call = this.#methods.read(textOf(data), this.#unconverted !== undefined);
@@ -133,26 +139,32 @@ export class ObjectStateMachine {
       const refused = `"${call.mark.name}" is not a query`;
       return this.#native.endQuery(JSON.stringify({ refused, is_command: true }));
     }
-    const [outcome, text] =
-      typeof call === 'string' ? ['refused', call] : await this.#ask(call, step);
-    if (outcome !== 'refused') return this.#native.endQuery(text);
-    // The leader may have a newer class.
-    if (step) return this.#native.passQueryOn(text);
-    return this.#native.endQuery(JSON.stringify({ refused: text }));
+    const end = ([outcome, text]: Ended) => {
+      if (outcome !== 'refused') return this.#native.endQuery(text);
+      // The leader may have a newer class.
+      if (step) return this.#native.passQueryOn(text);
+      return this.#native.endQuery(JSON.stringify({ refused: text }));
+    };
+    const ended = typeof call === 'string' ? (['refused', call] as Ended) : this.#ask(call, step);
+    return Array.isArray(ended) ? end(ended) : ended.then(end);
   }
 
   /** Without `lacks`, the state has not begun. */
-  async #ask(call: Call, lacks: string[] | null): Promise<Ended> {
+  #ask(call: Call, lacks: string[] | null): Awaitable<Ended> {
     const query = (object: object) => {
       if (lacks) this.#layout.initialise(object, lacks);
       return this.#methods.invoke(object, call);
     };
-    try {
-      if (!lacks) return ['queried', query(await this.#object())];
-      return ['queried', await this.#layout.run(query, 'query')];
-    } catch (error) {
+    const fail = (error: unknown): Ended => {
       if (error instanceof UnreadableError) return ['refused', error.message];
       return ['queried', resultOf(error, this.types)];
+    };
+    try {
+      const text = lacks ? this.#layout.run(query, 'query') : this.#object().then(query);
+      if (typeof text === 'string') return ['queried', text];
+      return text.then((it): Ended => ['queried', it], fail);
+    } catch (error) {
+      return fail(error);
     }
   }
 

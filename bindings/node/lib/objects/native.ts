@@ -26,6 +26,7 @@ export interface Draft {
 }
 
 export interface NativeObject extends Draft {
+  shared(): External;
   hasBegun(): boolean;
   hasParts(): boolean;
   setUnconverted(attributes: string[]): void;

@@ -73,6 +73,7 @@ type Target = { types: Types; via: any; ids: Id[] };
 function methodOf(target: Target, mark: Mark, given: MethodOptions): Method<any, unknown> {
   const { types, via, ids } = target;
   const { idempotencyKey, ...limits } = given;
+  const hasLimits = Object.keys(limits).length > 0;
   const ofCommand = { ...given, idempotent: idempotencyKey === undefined };
   const encode = (args: unknown[]) => {
     while (args.length > 0 && args.at(-1) === undefined) args.pop();
@@ -90,8 +91,8 @@ function methodOf(target: Target, mark: Mark, given: MethodOptions): Method<any,
   };
   const query = async (args: unknown[]) => {
     const data = JSON.stringify(encode(args));
-    const remaining = withDeadline(limits);
-    const answer = await via.query(...ids, data, limits);
+    const remaining = hasLimits ? withDeadline(limits) : () => limits;
+    const answer = await via.query(...ids, data, hasLimits ? limits : undefined);
     return valueOf(await confirm(target, data, answer, remaining), types);
   };
   const call = (...args: unknown[]) => {

@@ -10,6 +10,8 @@ that takes time has a `timeout`, and None means no limit. Every method may be ca
 thread.
 """
 
+import typing as _typing
+
 from libraft import store as store
 from libraft._libraft import Completion, Entry, Future
 from libraft.calls import (
@@ -56,22 +58,6 @@ from libraft.machine import (
     Refusal,
     StateMachine,
 )
-from libraft.objects import (
-    CommandError,
-    Context,
-    Method,
-    NotYet,
-    ObjectStateMachine,
-    Replicated,
-    command,
-    connect,
-    context,
-    migration,
-    proxy,
-    query,
-    replicate,
-    state,
-)
 from libraft.records import (
     Backup,
     BackupList,
@@ -94,6 +80,24 @@ from libraft.records import (
 )
 from libraft.snapshot import SnapshotInfo, SnapshotReader, SnapshotWriter
 from libraft.storage import DirectoryStorage, Storage
+
+if _typing.TYPE_CHECKING:
+    from libraft.objects import (
+        CommandError,
+        Context,
+        Method,
+        NotYet,
+        ObjectStateMachine,
+        Replicated,
+        command,
+        connect,
+        context,
+        migration,
+        proxy,
+        query,
+        replicate,
+        state,
+    )
 
 __all__ = [
     "ArgumentTypeError",
@@ -180,3 +184,16 @@ __version__ = version()
 
 Event = GroupEvent
 EventKind = GroupEventKind
+
+if not _typing.TYPE_CHECKING:
+
+    def __getattr__(name: str) -> object:
+        if name != "objects" and name not in __all__:
+            raise AttributeError(f"module 'libraft' has no attribute {name!r}")
+        import libraft.objects as objects
+
+        globals().update({it: getattr(objects, it) for it in objects.__all__}, objects=objects)
+        return globals()[name]
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__})

@@ -4,14 +4,13 @@ A method of an adapter returns the answer, or a `Deferred` if the callback is to
 callback is finished when it answers: the checks here only catch common mistakes.
 """
 
-import asyncio
 import errno
 import inspect
 import logging
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from libraft._libraft import Entry, NativeReader, NativeReply, NativeWriter
 from libraft._threads import finalize_dropped
@@ -29,7 +28,10 @@ from libraft.machine import (
 from libraft.records import CatalogGroup
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 
-_Loop = asyncio.AbstractEventLoop
+if TYPE_CHECKING:
+    import asyncio
+
+type _Loop = asyncio.AbstractEventLoop
 _Stream = SnapshotReader | SnapshotWriter
 
 _HOST_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS)
@@ -50,6 +52,8 @@ def run_here(node: int) -> bool:
 
 async def finish(node: int) -> None:
     """Waits for the callbacks of a closed node that are suspended on this event loop."""
+    import asyncio
+
     await asyncio.sleep(0)  # those that are queued become tasks
     of_node = {task for task, deferred in _tasks.copy().items() if deferred.node == node}
     if suspended := of_node & asyncio.all_tasks():
@@ -110,7 +114,9 @@ class MachineAdapter(_Adapter):
         callbacks = ["apply", "query", "prepare_snapshot", "save_snapshot", "restore_snapshot"]
         if self.is_on_disk:
             callbacks += ["open", "sync"]
-        self.is_object = hasattr(type(machine), "_libraft_is_object")
+        records_of = getattr(type(machine), "_libraft_records", None)
+        self.is_object = records_of is not None
+        self.records = records_of and records_of(machine)
         self.alarm = _alarm_of(machine)
         self.evaluates_from = machine.evaluates_from
         if self.evaluates_from is not None:
@@ -136,7 +142,8 @@ class MachineAdapter(_Adapter):
         return self._answer(self._target.evaluate(Batch(*fields)))
 
     def query(self, data: bytes) -> object:
-        return self._answer(self._target.query(data))
+        answer = self._target.query(data)
+        return answer if type(answer) is bytes else self._answer(answer)
 
     def sync(self) -> object:
         return self._answer(self._target.sync(), lambda value: check_done("sync", value))

@@ -1,26 +1,17 @@
 """Connects futures to `asyncio` and `concurrent.futures`, and hands over what calls acquire."""
 
-import asyncio
-import concurrent.futures
 import contextlib
 import contextvars
 import functools
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Coroutine, Generator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from libraft._libraft import Future, submit
 from libraft._values import Duration
 from libraft._wakeup import mailbox_of, mailbox_of_thread, running_loop
 
-
-def await_or_cancel[T](future: Future[T], waiter: asyncio.Future[T]) -> Generator[Any, None, T]:
-    try:
-        return (yield from waiter)
-    except asyncio.CancelledError:
-        future.cancel()
-        raise
-    finally:
-        del waiter  # its exception would refer to this frame, in a cycle
+if TYPE_CHECKING:
+    import concurrent.futures
 
 
 def add_done_callback[T](future: Future[T], callback: Callable[[Future[T]], object]) -> None:
@@ -35,6 +26,8 @@ def add_done_callback[T](future: Future[T], callback: Callable[[Future[T]], obje
 
 
 def as_concurrent[T](future: Future[T]) -> concurrent.futures.Future[T]:
+    import concurrent.futures
+
     copy: concurrent.futures.Future[T] = concurrent.futures.Future()
     copy.set_running_or_notify_cancel()
 

@@ -16,6 +16,8 @@ from libraft.storage import DirectoryStorage, Storage
 type Duration = float | timedelta
 """A length of time, as calls accept it. A number means seconds."""
 
+new_object = object.__new__  # for the native half
+
 
 def seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration

@@ -1,6 +1,9 @@
-"""Wakes event loops, and the thread for callbacks, when their mailboxes have completions."""
+"""Wakes event loops, and the thread for callbacks, when their mailboxes have completions.
 
-import asyncio
+Only a function that needs `asyncio` imports it, here and elsewhere: that takes as long as all the
+rest of `import libraft`.
+"""
+
 import functools
 import os
 import selectors
@@ -8,8 +11,12 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from libraft._libraft import Mailbox
+
+if TYPE_CHECKING:
+    import asyncio
 
 # Event loops do not report that they close, so the thread that serves one checks this often.
 _CHECK_LOOP_S = 0.25
@@ -23,6 +30,10 @@ _of_thread: dict[int, Mailbox] = {}
 
 
 def running_loop() -> asyncio.AbstractEventLoop | None:
+    if "asyncio" not in sys.modules:
+        return None
+    import asyncio
+
     try:
         return asyncio.get_running_loop()
     except RuntimeError:
@@ -37,7 +48,7 @@ def mailbox_of(loop: asyncio.AbstractEventLoop) -> Mailbox:
             if (other := reference()) and other.is_closed():
                 _of_loops[other].close()
         mailbox = Mailbox()
-        reader = functools.partial(_deliver_on_loop, mailbox)
+        reader = functools.partial(mailbox.deliver, _call_soon)
         try:
             loop.add_reader(mailbox.fileno(), reader)
         except AttributeError, NotImplementedError:  # such as the default event loop of Windows
@@ -46,9 +57,10 @@ def mailbox_of(loop: asyncio.AbstractEventLoop) -> Mailbox:
     return _of_loops[loop]
 
 
-def _deliver_on_loop(mailbox: Mailbox) -> None:
-    for callback in mailbox.deliver():
-        asyncio.get_running_loop().call_soon(callback)
+def _call_soon(callback: Callable[[], object]) -> None:
+    import asyncio
+
+    asyncio.get_running_loop().call_soon(callback)
 
 
 def mailbox_of_thread() -> Mailbox:
@@ -71,15 +83,14 @@ def _serve(mailbox: Mailbox) -> None:
     with _selector_for(mailbox.fileno()) as selector:
         while True:
             selector.select()
-            _deliver_on_thread(mailbox)
+            mailbox.deliver(_call_on_thread)
 
 
-def _deliver_on_thread(mailbox: Mailbox) -> None:
-    for callback in mailbox.deliver():
-        try:
-            callback()
-        except BaseException:
-            threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), None)))
+def _call_on_thread(callback: Callable[[], object]) -> None:
+    try:
+        callback()
+    except BaseException:
+        threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), None)))
 
 
 def finish_callbacks(timeout: float) -> None:

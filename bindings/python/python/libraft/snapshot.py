@@ -1,7 +1,5 @@
 """Snapshots as files: what `save_snapshot` writes to and `restore_snapshot` reads from."""
 
-import asyncio
-import concurrent.futures
 import gc
 import io
 import os
@@ -9,10 +7,13 @@ import sys
 import threading
 from collections.abc import Buffer, Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from libraft._libraft import NativeReader, NativeWriter
 from libraft._values import invalid
+
+if TYPE_CHECKING:
+    import concurrent.futures
 
 
 class _Stream(io.RawIOBase):
@@ -46,6 +47,8 @@ class _Stream(io.RawIOBase):
         """Not a coroutine itself: the call must count even if it is never awaited."""
 
         async def call() -> Result:
+            import asyncio
+
             result = await asyncio.wrap_future(_on_thread(blocking))
             self._unfinished = None
             return result
@@ -243,6 +246,8 @@ def _on_thread[Result](blocking: Callable[[], Result]) -> concurrent.futures.Fut
     In the event loop's executor, slow receivers could occupy all threads. And the interpreter would
     wait for them at exit, before the nodes are closed.
     """
+    import concurrent.futures
+
     future: concurrent.futures.Future[Result] = concurrent.futures.Future()
 
     def run() -> None:

@@ -6,6 +6,9 @@ use zstd_safe::{CCtx, CParameter, DCtx};
 
 /// Shorter middles are not worth the search for what they share.
 const SEARCHED_BYTES_MIN: usize = 128;
+/// Only a longer one needs the search over long distances, which is slow to set up.
+const LONG_BYTES_MIN: usize = 32 << 10;
+const CHUNK_BYTES: usize = 256;
 
 /// The new value has the old one's first and last bytes, and another middle.
 #[derive(Debug, Serialize, Deserialize)]
@@ -19,10 +22,15 @@ pub struct Delta {
 
 impl Delta {
     pub fn between(old: &[u8], new: &Bytes) -> Delta {
-        let is_equal = |(one, other): &(&u8, &u8)| one == other;
-        let head_bytes = old.iter().zip(&new[..]).take_while(is_equal).count();
-        let tails = old[head_bytes..].iter().rev().zip(new[head_bytes..].iter().rev());
-        let tail_bytes = tails.take_while(is_equal).count();
+        let head_bytes =
+            shared_bytes(old.chunks(CHUNK_BYTES).zip(new.chunks(CHUNK_BYTES)), |a, b| {
+                a.iter().zip(b).take_while(|(a, b)| a == b).count()
+            });
+        let tails =
+            old[head_bytes..].rchunks(CHUNK_BYTES).zip(new[head_bytes..].rchunks(CHUNK_BYTES));
+        let tail_bytes = shared_bytes(tails, |a, b| {
+            a.iter().rev().zip(b.iter().rev()).take_while(|(a, b)| a == b).count()
+        });
         let middle = new.slice(head_bytes..new.len() - tail_bytes);
         match compress(&old[head_bytes..old.len() - tail_bytes], &middle) {
             Some(frame) => {
@@ -31,6 +39,12 @@ impl Delta {
             }
             None => Delta { head_bytes, tail_bytes, middle, plain_bytes: None },
         }
+    }
+
+    /// The length of the new value.
+    pub fn new_bytes(&self) -> usize {
+        let middle_bytes = self.plain_bytes.unwrap_or(self.middle.len());
+        self.head_bytes.saturating_add(middle_bytes).saturating_add(self.tail_bytes)
     }
 
     /// The new value. `None` if `old` cannot be the value that this was made from.
@@ -49,6 +63,21 @@ impl Delta {
     }
 }
 
+/// The length of the equal pairs, and what `within` finds equal in the first pair that differs.
+fn shared_bytes<'a>(
+    pairs: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    within: fn(&[u8], &[u8]) -> usize,
+) -> usize {
+    let mut bytes = 0;
+    for (old, new) in pairs {
+        if old != new {
+            return bytes + within(old, new);
+        }
+        bytes += old.len();
+    }
+    bytes
+}
+
 /// `None` unless the frame is shorter than `new`.
 fn compress(old: &[u8], new: &[u8]) -> Option<Vec<u8>> {
     if old.len().min(new.len()) < SEARCHED_BYTES_MIN {
@@ -56,7 +85,9 @@ fn compress(old: &[u8], new: &[u8]) -> Option<Vec<u8>> {
     }
     let mut context = CCtx::try_create()?;
     context.set_parameter(CParameter::CompressionLevel(1)).ok()?;
-    context.set_parameter(CParameter::EnableLongDistanceMatching(true)).ok()?;
+    context
+        .set_parameter(CParameter::EnableLongDistanceMatching(old.len() >= LONG_BYTES_MIN))
+        .ok()?;
     context.ref_prefix(old).ok()?;
     let mut frame = Vec::with_capacity(new.len() - 1);
     context.compress2(&mut frame, new).ok()?;

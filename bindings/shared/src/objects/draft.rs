@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use libraft::Bytes;
 
 use super::delta::Delta;
-use super::state::{Change, Record, State};
+use super::state::{Change, Counters, Record, State};
 
 /// A copy of the state, and the effect that would make the state equal to it.
 ///
@@ -16,17 +16,21 @@ pub struct Draft {
     pub(super) state: State,
     pub(super) effect: Vec<u8>,
     pub(super) has_changed_records: bool,
+    /// The state after the first `base_bytes` of the effect, from which a rollback replays the
+    /// rest. A copy for each step would make each change copy a path of the trees.
+    base: State,
+    base_bytes: usize,
 }
 
 pub(super) struct Savepoint {
-    state: State,
+    counters: Counters,
     effect_bytes: usize,
     has_changed_records: bool,
 }
 
 impl Draft {
     pub(super) fn of(state: &State) -> Draft {
-        Draft { state: state.clone(), ..Draft::default() }
+        Draft { state: state.clone(), base: state.clone(), ..Draft::default() }
     }
 
     /// The record with this identity.
@@ -45,11 +49,13 @@ impl Draft {
         self.state.next(table, after, reverse)
     }
 
-    /// Adds a record at the end. If its identity is there already, only the value changes.
-    pub fn put(&mut self, table: &[u8], record: Record) {
+    /// Adds a record at the end. If its identity is there already, only the value changes. Returns
+    /// whether it is new.
+    pub fn put(&mut self, table: &[u8], record: Record) -> bool {
         let name = || Bytes::copy_from_slice(table);
         let Some(old) = self.get(table, &record.identity) else {
-            return self.change_record(Change::Add { table: name(), record });
+            self.change_record(Change::Add { table: name(), record });
+            return true;
         };
         if old.value != record.value {
             let Record { identity, value, .. } = record;
@@ -58,6 +64,7 @@ impl Draft {
             Change::Update { table: name(), identity, delta }.encode(&mut self.effect);
             self.has_changed_records = true;
         }
+        false
     }
 
     /// Returns whether there was such a record.
@@ -128,15 +135,24 @@ impl Draft {
 
     pub(super) fn savepoint(&self) -> Savepoint {
         Savepoint {
-            state: self.state.clone(),
+            counters: self.state.counters,
             effect_bytes: self.effect.len(),
             has_changed_records: self.has_changed_records,
         }
     }
 
     pub(super) fn roll_back(&mut self, to: Savepoint) {
-        self.state = to.state;
-        self.effect.truncate(to.effect_bytes);
+        if self.effect.len() > to.effect_bytes {
+            self.effect.truncate(to.effect_bytes);
+            let mut kept = &self.effect[self.base_bytes..];
+            while !kept.is_empty() {
+                let change = Change::decode(&mut kept);
+                change.and_then(|it| self.base.apply(it)).expect("the effect fits its base");
+            }
+            self.base_bytes = to.effect_bytes;
+            self.state = self.base.clone();
+        }
+        self.state.counters = to.counters;
         self.has_changed_records = to.has_changed_records;
     }
 }

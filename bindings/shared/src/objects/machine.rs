@@ -106,6 +106,11 @@ impl ObjectMachine {
         self.replace_state(State::default(), Vec::new());
     }
 
+    /// Whether the language has nothing to do after an effect.
+    pub(super) fn is_settled(&self) -> bool {
+        self.has_begun() && !self.is_unconverted() && !self.has_parts()
+    }
+
     fn stored_class(&self) -> Option<&StoredClass> {
         self.state.class.as_deref().or(self.unconverted.as_ref())
     }

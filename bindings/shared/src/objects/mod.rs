@@ -5,6 +5,7 @@
 //! command on a draft of the state, and an effect lists the draft's changes.
 
 mod batch;
+mod brief;
 mod class;
 mod delta;
 mod draft;
@@ -14,6 +15,7 @@ mod snapshot;
 mod state;
 
 pub use batch::{Outcome, Step, allow_test_clock};
+pub use brief::SharedObject;
 pub use class::Class;
 pub use draft::Draft;
 pub use identity::call_identity;

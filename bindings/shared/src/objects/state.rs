@@ -1,6 +1,6 @@
 //! The state of a replicated object, and the changes that an effect makes to it.
 //!
-//! A clone shares all of its memory, so it serves as a snapshot, a draft or a savepoint.
+//! A clone shares all of its memory, so it serves as a snapshot or a draft.
 
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub struct Record {
 }
 
 /// Records in the order in which they were added. A table without records does not exist.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Table {
     positions: HashTrieMapSync<Bytes, u64>,
     pub records: RedBlackTreeMapSync<u64, Record>,
@@ -79,6 +79,14 @@ pub struct Part {
     pub number: usize,
     pub is_last: bool,
     pub bytes: Bytes,
+}
+
+impl Default for Table {
+    fn default() -> Table {
+        // The first change of a draft copies each node on its path, so narrow nodes cost less.
+        let positions = HashTrieMapSync::new_sync_with_degree(8);
+        Table { positions, records: RedBlackTreeMapSync::default() }
+    }
 }
 
 impl Change {

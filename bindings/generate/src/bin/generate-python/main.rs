@@ -39,8 +39,25 @@ const PACKAGE_TEXT: &str = "libraft: a program becomes a member of a Raft cluste
     `replicate` an object, or open a Node and start a Group on it with your StateMachine.\n\n\
     Times are seconds, unless a name ends in `_ms`, and an argument may be a timedelta. Every call \
     that takes time has a `timeout`, and None means no limit. Every method may be called from any thread.";
+const PACKAGE_HEAD: &str = "import typing as _typing\n\nfrom libraft import store as store\n";
 const PACKAGE_END: &str =
     "\n__version__ = version()\n\nEvent = GroupEvent\nEventKind = GroupEventKind\n";
+/// A module that is imported at its first use, since most programs do without it.
+const LAZY: &str = "objects";
+const LAZY_END: &str = r#"
+if not _typing.TYPE_CHECKING:
+
+    def __getattr__(name: str) -> object:
+        if name != "objects" and name not in __all__:
+            raise AttributeError(f"module 'libraft' has no attribute {name!r}")
+        import libraft.objects as objects
+
+        globals().update({it: getattr(objects, it) for it in objects.__all__}, objects=objects)
+        return globals()[name]
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__})
+"#;
 const STORE_TEXT: &str = "A replicated key-value store with etcd's data model. The calls of \
     `Store` block, and those of `AsyncStore` are awaited.";
 
@@ -84,20 +101,24 @@ fn files(interface: &Interface, root: &Path) -> Result<Vec<Written>> {
     for (module, names) in BY_HAND {
         package.extend(names.iter().map(|name| (*module, *name)));
     }
-    let package = index(PACKAGE_TEXT, "from libraft import store as store\n", package);
-    files.push(file("__init__", package + PACKAGE_END));
+    let package = index(PACKAGE_TEXT, PACKAGE_HEAD, package);
+    files.push(file("__init__", package + PACKAGE_END + LAZY_END));
     files.push(file("store", index(STORE_TEXT, "", store)));
     Ok(files)
 }
 
 /// A module that exports names of other modules.
 fn index(text: &str, submodules: &str, mut exports: Vec<(&str, &str)>) -> String {
-    exports.sort();
+    exports.sort_by_key(|&(module, name)| (module == LAZY, module, name));
     let mut out = docstring(text, "", "") + "\n" + submodules;
     for of_module in exports.chunk_by(|one, other| one.0 == other.0) {
         let names: Vec<String> = of_module.iter().map(|it| it.1.to_string()).collect();
-        let import =
-            bracketed("", &format!("from libraft.{} import (", of_module[0].0), &names, ")");
+        let module = of_module[0].0;
+        let indent = if module == LAZY { "    " } else { "" };
+        if module == LAZY {
+            out += "\nif _typing.TYPE_CHECKING:\n";
+        }
+        let import = bracketed(indent, &format!("from libraft.{module} import ("), &names, ")");
         out += &if import.lines().count() == 1 { import.replace(['(', ')'], "") } else { import };
     }
     let mut names: Vec<String> = exports.iter().map(|it| format!("{:?}", it.1)).collect();

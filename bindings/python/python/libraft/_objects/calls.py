@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import Any
 
-from libraft._libraft import is_plain_json
+from libraft._libraft import parse_plain, plain_json
 from libraft._objects import hints
 from libraft._objects.fields import fields_of
 from libraft._objects.marks import Mark
@@ -42,6 +42,11 @@ def _refuse_constant(name: str) -> None:
 
 dumps = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 loads = json.JSONDecoder(parse_constant=_refuse_constant).decode
+
+
+def parse(data: bytes) -> Any:
+    """Like `loads`, for a call or an answer."""
+    return parse_plain(data) or loads(data.decode())
 
 
 def _write_datetime(time: datetime.datetime) -> str:
@@ -75,7 +80,7 @@ _FORMS: dict[type, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
 
 def encode_call(mark: Mark, args: Any, kwargs: Any) -> dict[str, Any]:
     """Raises TypeError for an argument that would not arrive as it is."""
-    if not kwargs and all(map(is_plain_json, args)):
+    if not kwargs and all(map(plain_json, args)):
         return {"method": mark.name, "args": args}
     if bound := mark.bind(args, kwargs):
         mark.convert(bound, encode)
@@ -93,7 +98,7 @@ def encode_call(mark: Mark, args: Any, kwargs: Any) -> dict[str, Any]:
 
 def encode(value: Any, hint: Any, path: str, *, is_result: bool = False) -> Any:
     """Raises TypeError unless `decode` gives the value back."""
-    if is_plain_json(value):
+    if plain_json(value):
         return value
     data = _write(value, path, is_result=is_result)
     _compare(value, decode(data, hint, path), path, hint is not hints.NONE)

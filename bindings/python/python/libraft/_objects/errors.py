@@ -6,7 +6,7 @@ import traceback
 from collections.abc import Iterator
 from typing import Any
 
-from libraft._libraft import is_plain_json
+from libraft._libraft import plain_json
 from libraft.errors import Error
 
 MESSAGE_CHARACTERS_MAX = 4096
@@ -73,7 +73,7 @@ def describe(error: BaseException) -> dict[str, Any]:
 
 
 def _is_small_json(name: str, value: object) -> bool:
-    is_json = not name.startswith("__") and is_plain_json(value)
+    is_json = not name.startswith("__") and plain_json(value) is not None
     return is_json and len(repr(value)) <= MESSAGE_CHARACTERS_MAX
 
 

@@ -12,6 +12,7 @@ from libraft._libraft import (
     Entry,
     NativeObject,
     NativeObjectSnapshot,
+    plain_json,
 )
 from libraft._objects import calls, commands, errors, hints
 from libraft._objects.context import Step, running
@@ -41,13 +42,12 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
     """
 
     evaluates_from = EVALUATES_FROM_LEVEL
-    # Idempotency keys compare only the method and the arguments of its calls.
-    _libraft_is_object = True
 
     def __init__(self, instance: object) -> None:
         if isinstance(instance, type):
             raise wrong_type(f"replicate an object, such as {instance.__name__}(), not its class")
         self._marks = marks_of(type(instance))
+        self._named = {mark.name: mark for mark in self._marks.values()}
         self._migrations = migrations_of(type(instance))
         self.machine_version = max(mark.version for mark in self._marks.values())
         """The newest version that a command names: pass it to `start_group`."""
@@ -61,6 +61,15 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
         self._records = NativeObject(_alarm_of(self), versions, layout.attributes, layout.defaults)
         # The state of an object with callbacks, while drafts use that object.
         self._saved: bytes | None = None
+
+    def _libraft_records(self) -> NativeObject | None:
+        """The records, if the native half may apply effects to them by itself.
+
+        This method also marks an object, whose idempotency keys compare only the method and the
+        arguments of a call.
+        """
+        is_own = getattr(self.apply, "__func__", None) is ObjectStateMachine.apply
+        return self._records if is_own else None
 
     def _object(self) -> Any:
         """The object itself, which is the state until that has begun."""
@@ -168,13 +177,13 @@ class ObjectStateMachine(ConcurrentStateMachine[NativeObjectSnapshot | bytes]):
 
     def _decode(self, data: bytes, *, is_request: bool) -> tuple[Mark, Any, Any]:
         try:
-            call = calls.loads(data.decode())
+            call = calls.parse(data)
             method, args, kwargs = call["method"], call.get("args", []), call.get("kwargs", {})
         except ValueError, TypeError, KeyError, RecursionError:
             method = args = kwargs = None
         if type(method) is not str or type(args) is not list or type(kwargs) is not dict:
             raise _RefusedError("refused", "this is not a call of a replicated object")
-        if (mark := self._marks.get(hints.name_key(method))) is None:
+        if (mark := self._named.get(method) or self._marks.get(hints.name_key(method))) is None:
             raise _RefusedError("refused", f"there is no method {calls.dumps(method[:100])}")
         if mark.is_command and not is_request:
             raise _RefusedError("is command", f'"{mark.name}" is not a query')
@@ -234,12 +243,16 @@ def _run(
 ) -> _Outcome:
     try:
         instance = transaction.open()
-        transaction.add_initial(lacks)
+        if lacks:
+            transaction.add_initial(lacks)
         value = getattr(instance, mark.name)(*args, **kwargs)
         value = value.copy() if type(value) is DictView else value
-        hint = mark.hints.get("return", Any)
-        value = calls.encode(value, hint, f"the result of {mark.name}", is_result=True)
-        result = calls.dumps({"value": value}).encode()
+        if plain := plain_json(value):
+            result = b'{"value":%b}' % plain
+        else:
+            hint = mark.hints.get("return", Any)
+            value = calls.encode(value, hint, f"the result of {mark.name}", is_result=True)
+            result = calls.dumps({"value": value}).encode()
         if not mark.is_command:
             return "queried", result
         transaction.commit()

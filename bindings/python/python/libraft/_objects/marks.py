@@ -5,6 +5,7 @@ import contextlib
 import dataclasses
 import functools
 import inspect
+import json
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -53,6 +54,11 @@ class Mark:
         )
         count_max = sum(one.kind in _POSITIONAL for one in parameters)
         return range(len(required), count_max + 1) if is_simple else range(0)
+
+    @functools.cached_property
+    def call_head(self) -> bytes:
+        """The JSON of a call, up to its arguments."""
+        return b'{"method":%b,"args":' % json.dumps(self.name).encode()
 
     @functools.cached_property
     def has_plain_result(self) -> bool:

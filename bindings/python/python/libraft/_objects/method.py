@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncGenerator, Generator
 from typing import Any, cast
 
-from libraft._libraft import DEFAULT
+from libraft._libraft import DEFAULT, plain_json
 from libraft._objects import calls, errors
 from libraft._objects.context import Step, running
 from libraft._objects.marks import Mark
@@ -45,11 +45,35 @@ class Method[**P, R]:
     _timeout: _Wait = DEFAULT
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._value_of(_wait(self._calls(self._encode(args, kwargs))))
+        data = self._encode(args, kwargs)
+        began = time.monotonic()
+        try:
+            answer = self._begin(data, self._timeout).result()
+        except RefusedError as error:
+            if (revision := _awaited_revision(error)) is None:
+                raise
+        else:
+            result = calls.parse(answer.value)
+            if "ask_leader" in result:
+                result = _wait(self._checked(data, answer))
+            return self._value_of(result)
+        return self._value_of(_wait(self._repeat(data, revision, began)))
 
     async def aio(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         """The same call, for asyncio."""
-        return self._value_of(await _await(self._calls(self._encode(args, kwargs))))
+        data = self._encode(args, kwargs)
+        began = time.monotonic()
+        try:
+            answer = await self._begin(data, self._timeout)
+        except RefusedError as error:
+            if (revision := _awaited_revision(error)) is None:
+                raise
+        else:
+            result = calls.parse(answer.value)
+            if "ask_leader" in result:
+                result = await _await(self._checked(data, answer))
+            return self._value_of(result)
+        return self._value_of(await _await(self._repeat(data, revision, began)))
 
     def options(self, *, idempotency_key: _Key = None, timeout: _Wait = DEFAULT) -> Method[P, R]:
         """The same method with a timeout, or a key with which any process may repeat a command.
@@ -83,39 +107,46 @@ class Method[**P, R]:
     def _encode(self, args: Any, kwargs: Any) -> bytes:
         if type(running.get()) is Step:
             raise invalid(f"a method cannot call a proxy: call `self.{self._mark.name}` instead")
-        try:
-            call = calls.encode_call(self._mark, args, kwargs)
-        except TypeError as error:
-            raise wrong_type(str(error)) from None
-        if self._mark.is_command:
-            # The context of a command, in a group below feature level 3.
-            call["time_ms"], call["seed"] = time.time_ns() // 10**6, _seeds.getrandbits(53)
-        return calls.dumps(call).encode()
-
-    def _calls(self, data: bytes) -> _Calls:
-        if not self._mark.is_command:
-            answer = yield self._target.query(*self._ids, data, timeout=self._timeout)
-            return (yield from self._checked(data, answer))
-        began, timeout, key = time.monotonic(), self._timeout, self._key
-        while True:
+        mark = self._mark
+        if not kwargs and (plain := plain_json(list(args))):
+            call = mark.call_head + plain
+        else:
             try:
-                done = yield self._target.propose(
-                    *self._ids, data, idempotency_key=key, idempotent=not key, timeout=timeout
-                )
-                return _fields_of(done)
-            except RefusedError as error:
-                if error.outcome != Outcome.REJECTED or not error.message.startswith(_NOT_YET):
-                    raise
-                revision = error.message.removeprefix(_NOT_YET).encode()
+                call = calls.dumps(calls.encode_call(mark, args, kwargs))[:-1].encode()
+            except TypeError as error:
+                raise wrong_type(str(error)) from None
+        if not mark.is_command:
+            return call + b"}"
+        # The context of a command, in a group below feature level 3.
+        stamps = (time.time_ns() // 1_000_000, _seeds.getrandbits(53))
+        return call + b',"time_ms":%d,"seed":%d}' % stamps
+
+    def _begin(self, data: bytes, timeout: _Wait) -> Any:
+        """Returns the future of one attempt."""
+        if not self._mark.is_command:
+            return self._target.query(*self._ids, data, timeout=timeout)
+        key = self._key
+        return self._target.propose(
+            *self._ids, data, idempotency_key=key, idempotent=not key, timeout=timeout
+        )
+
+    def _repeat(self, data: bytes, revision: bytes | None, began: float) -> _Calls:
+        """Calls a command again after each change of the state, while it raises NotYet."""
+        while True:
             yield from self._change(revision, began)
             timeout = None if (left := self._left(began)) is None else max(left, _ATTEMPT_S_MIN)
+            try:
+                return _fields_of((yield self._begin(data, timeout)))
+            except RefusedError as error:
+                if (revision := _awaited_revision(error)) is None:
+                    raise
 
     def _left(self, began: float) -> float | None:
         timeout: Any = _WAIT_S if self._timeout is DEFAULT else self._timeout
         seconds = timeout.total_seconds() if isinstance(timeout, datetime.timedelta) else timeout
         return None if seconds is None else seconds - (time.monotonic() - began)
 
-    def _change(self, revision: bytes, began: float) -> Generator[Any, Any]:
+    def _change(self, revision: bytes | None, began: float) -> Generator[Any, Any]:
         """Waits until the records have another revision."""
         answer = None
         while (left := self._left(began)) is None or left > 0:
@@ -150,15 +181,22 @@ class Method[**P, R]:
             raise errors.raised(result["error"], self._owner)
         if "refused" in result:
             raise RefusedError(result["refused"], code=Code.ENTRY_REFUSED)
-        value, mark = result.get("value"), self._mark
+        value: R = result.get("value")  # type: ignore[assignment]
+        mark = self._mark
         if not mark.has_plain_result:
             path = f"{mark.name} has succeeded, but its result"
             value = calls.decode(value, mark.hints["return"], path)
-        return cast(R, value)
+        return value
+
+
+def _awaited_revision(error: RefusedError) -> bytes | None:
+    """The revision at which a command has raised NotYet, if that is the error."""
+    is_not_yet = error.outcome == Outcome.REJECTED and error.message.startswith(_NOT_YET)
+    return error.message.removeprefix(_NOT_YET).encode() if is_not_yet else None
 
 
 def _fields_of(answer: Any) -> dict[str, Any]:
-    return cast(dict[str, Any], calls.loads(answer.value.decode()))
+    return cast(dict[str, Any], calls.parse(answer.value))
 
 
 def _wait(steps: _Calls) -> dict[str, Any]:

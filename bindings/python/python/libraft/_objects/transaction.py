@@ -198,6 +198,7 @@ class Transaction:
         if view is not None and kind == _DEFAULTDICT:
             own = self._layout.factories.get(name)
             view.default_factory = self._codec.decode(data[1:]) if data[1:] else own
+            view._stored_factory = view.default_factory
         return self._views[name]
 
     def commit(self) -> None:
@@ -208,7 +209,8 @@ class Transaction:
             self._write_whole(plain_object(type(self._layout.instance), self.load_all()))
         else:
             self._write_attributes()
-        self._codec.fields.check_copies()
+        if self._codec.has_instances:
+            self._codec.fields.check_copies()
 
     def store(self, instance: Any) -> None:
         """Writes an object into the empty state: whole, if it cannot be taken apart."""
@@ -234,6 +236,8 @@ class Transaction:
 
     def _write_attributes(self) -> None:
         # All is encoded first: one attribute may hold the view of another.
+        if all(map(self._is_written, self.values)) and self._loaded <= self.values.keys():
+            return
         writes = [self._encode(name, value) for name, value in self.values.items()]
         self._codec.check_sharing()
         records = self._records
@@ -248,6 +252,11 @@ class Transaction:
         for name in self._loaded.difference(self.values):
             records.remove(ATTRIBUTES, _identity(name))
             records.replace(table_of(name), [])
+
+    def _is_written(self, name: str) -> bool:
+        """Whether an attribute is its own view, and all of its changes are in the draft."""
+        view = self._views.get(name)
+        return view is not None and self.values[name] is view and view._is_written()
 
     def _encode(self, name: str, value: Any) -> tuple[str, bytes, list[_Record], bool]:
         """The attribute's record, those of its items, and whether these are all of its items."""

@@ -16,6 +16,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal, NoReturn
 
+from libraft._libraft import unpickle_plain
 from libraft._objects import hints
 from libraft._objects.fields import Fields, fields_of
 
@@ -36,6 +37,7 @@ _STANDARD = {
     ("uuid", "UUID"),
     ("zoneinfo", "ZoneInfo"),
 }
+encode_scalar = functools.partial(pickle.dumps, protocol=_PROTOCOL)
 _MUTABLE = (list, dict, set, bytearray, collections.deque)
 
 
@@ -120,19 +122,27 @@ class Classes:
 class Codec:
     """Reads and writes the records of one command."""
 
+    refusal: str | None = None
+    """Why this class cannot read a record. The call is refused, whatever it has caught."""
+    has_instances = False
+
     def __init__(self, classes: Classes, purpose: Purpose = "command") -> None:
         self.classes = classes
-        self.is_migration = purpose == "migration"
-        self.refusal: str | None = None
-        """Why this class cannot read a record. The call is refused, whatever it has caught."""
-        self.fields = Fields(purpose, self.refuse, classes.samples)
+        self.purpose = purpose
         self._written: list[tuple[Callable[[], str], Any]] = []
+
+    @functools.cached_property
+    def fields(self) -> Fields:
+        self.has_instances = True
+        return Fields(self.purpose, self.refuse, self.classes.samples)
 
     def refuse(self, why: str) -> NoReturn:
         self.refusal = why
         raise TypeError(why)
 
     def decode(self, data: bytes) -> Any:
+        if (plain := unpickle_plain(data)) is not None:
+            return plain
         decoder = _Decoder(io.BytesIO(data))
         decoder.codec = self
         return decoder.load()
@@ -140,7 +150,7 @@ class Codec:
     def encode(self, value: object, place: Callable[[], str]) -> bytes:
         """Raises TypeError, with the name of the record, if the value cannot be stored."""
         if type(value) in SCALARS:
-            return pickle.dumps(value, _PROTOCOL)
+            return encode_scalar(value)
         encoder = _Encoder(file := io.BytesIO(), _PROTOCOL)
         encoder.codec = self
         try:
@@ -239,7 +249,8 @@ class _Decoder(pickle.Unpickler):
     def new(self, name: str, *value: Any) -> Any:
         cls = self.named(name)
         if not value:
-            return object.__new__(_with_dict(cls) if self.codec.is_migration else cls)
+            is_migration = self.codec.purpose == "migration"
+            return object.__new__(_with_dict(cls) if is_migration else cls)
         try:
             if issubclass(cls, tuple):
                 return cls(**value[0])

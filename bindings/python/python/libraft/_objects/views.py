@@ -26,9 +26,11 @@ from typing import Any
 
 from libraft._libraft import NativeObject
 from libraft._objects.keys import identity_of, key_of
-from libraft._objects.values import SCALARS, Codec, is_mutable
+from libraft._objects.values import SCALARS, Codec, encode_scalar, is_mutable
 
 _MISSING: Any = object()
+# Such a key follows from its identity.
+_OWN_IDENTITIES = (str, int)
 # The first call of a process checks this many keys of a table.
 _CHECKED_KEYS_MAX = 10_000
 
@@ -84,7 +86,8 @@ class View:
                     return
                 position, identity, key = record
                 decoded = self._codec.decode(key) if key else key_of(identity)
-                self._codec.fields.keep(decoded)
+                if key:
+                    self._codec.fields.keep(decoded)
                 yield identity, decoded
             raise RuntimeError(f"{self.__class__.__name__} changed size during iteration")
 
@@ -100,6 +103,9 @@ class View:
         is_removed = self._records.remove(self._table, identity)
         self._changes += is_removed
         return is_removed
+
+    def _is_written(self) -> bool:
+        return True
 
     def __len__(self) -> int:
         return self._records.count(self._table)
@@ -140,7 +146,7 @@ def invented_identity() -> bytes:
 
 
 def encode_key(codec: Codec, name: str, key: Any) -> bytes:
-    if type(key) is str or type(key) is int:
+    if type(key) in _OWN_IDENTITIES:
         return b""
     if is_mutable(key) or (isinstance(key, tuple | frozenset) and any(map(is_mutable, key))):
         raise TypeError(f"a key of {name} must not be mutable, as {key!r} is")
@@ -150,16 +156,20 @@ def encode_key(codec: Codec, name: str, key: Any) -> bytes:
 class DictView(View, MutableMapping[Any, Any]):
     """A dict or a defaultdict. It keeps the values that it has given out, to write them later."""
 
-    __slots__ = ("_touched", "default_factory")
+    __slots__ = ("_stored_factory", "_touched", "default_factory")
 
     def __init__(self, records: NativeObject, codec: Codec, name: str) -> None:
         super().__init__(records, codec, name)
         self._touched: dict[bytes, tuple[Any, Any]] = {}
         self.default_factory: Callable[[], Any] | None = None
+        self._stored_factory = self.default_factory
 
     @property  # type: ignore[misc]
     def __class__(self) -> type:
         return collections.defaultdict if self.default_factory else dict
+
+    def _is_written(self) -> bool:
+        return not self._touched and self.default_factory is self._stored_factory
 
     def _value(self, identity: bytes, key: Any, default: Any = None) -> Any:
         if touched := self._touched.get(identity):
@@ -184,8 +194,14 @@ class DictView(View, MutableMapping[Any, Any]):
         return value
 
     def __setitem__(self, key: Any, value: Any) -> None:
-        self._add(identity := self._identity(key), key)
-        self._touched[identity] = (key, value)
+        identity = self._identity(key)
+        if type(value) in SCALARS and type(key) in _OWN_IDENTITIES:
+            # Neither can change, or be refused, so they need not wait for the commit.
+            self._changes += self._records.put(self._table, (identity, b"", encode_scalar(value)))
+            self._touched.pop(identity, None)
+        else:
+            self._add(identity, key)
+            self._touched[identity] = (key, value)
 
     def __delitem__(self, key: Any) -> None:
         if not self._remove(identity := self._identity(key)):

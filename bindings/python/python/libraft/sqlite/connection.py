@@ -100,6 +100,8 @@ class Connection(sqlite3.Connection):
         self.is_reusable = True
         """False once the next borrower might notice a difference from a new connection."""
         self.is_disposed = False
+        self.is_for_queries = False
+        """See `queries.restrict`."""
         self.alchemy: alchemy.Transactions | None = None
         """Set once SQLAlchemy has connected."""
         self.journal: Journal | None = None
@@ -172,8 +174,9 @@ class Connection(sqlite3.Connection):
             raise self._last_error or _lost()
 
     def lower_limit(self, limit: int, value: int) -> None:
-        """For a connection that is not lent again."""
-        super().setlimit(limit, min(value, self.getlimit(limit)))
+        """Holds for each later borrower."""
+        own = self._own_limits.setdefault(limit, self.getlimit(limit))
+        self._program_limits[limit] = min(value, self._program_limits.get(limit, own))
 
     def _set_limits(self, limits: dict[int, int]) -> None:
         for limit, value in limits.items():

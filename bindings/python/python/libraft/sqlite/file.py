@@ -95,6 +95,7 @@ class DatabaseFile:
         self._opening_lock = threading.Lock()
         self._idle_readers: list[Connection] = []
         self._is_closed = False
+        self.time_limit = queries.TimeLimit()
         path.parent.mkdir(parents=True, exist_ok=True)
         _sync_folder(path.parent.parent)
         self._remove_received()
@@ -232,11 +233,14 @@ class DatabaseFile:
     def _take_reader(self, read: Read, *, is_query: bool = False) -> Connection:
         """Returns a connection whose transaction sees the present state, and no later one."""
         with self._lock:
-            reader = self._idle_readers.pop() if self._idle_readers and not is_query else None
+            alike = (it for it in reversed(self._idle_readers) if it.is_for_queries == is_query)
+            if reader := next(alike, None):
+                self._idle_readers.remove(reader)
         try:
-            reader = reader or self._connect(is_writer=False)
-            if is_query:
-                queries.restrict(reader)
+            if reader is None:
+                reader = self._connect(is_writer=False)
+                if is_query:
+                    queries.restrict(reader)
             reader.own("BEGIN")
             reader.own("SELECT entry FROM libraft_applied")
             return reader
@@ -260,8 +264,11 @@ class DatabaseFile:
                 reader.own("ROLLBACK")
         with self._lock:
             is_usable = not self._is_closed and reader.is_reusable and not reader.in_transaction
-            if is_usable and len(self._idle_readers) < _IDLE_READERS_MAX:
-                return self._idle_readers.append(reader)
+            if is_usable:
+                self._idle_readers.append(reader)
+                if len(self._idle_readers) <= _IDLE_READERS_MAX:
+                    return
+                reader = self._idle_readers.pop(0)
         self._disconnect(reader)
 
     def open_view(self) -> View:

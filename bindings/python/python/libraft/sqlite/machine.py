@@ -153,7 +153,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         if not data.startswith(queries.PREFIX):
             raise ValueError("this is no query of libraft.sqlite: use its DatabaseClient")
         with self._read(time.monotonic() + _QUERY_WAIT_MAX_S, is_query=True) as reader:
-            return queries.answer(reader, data)
+            return queries.answer(reader, data, self.__opened().file.time_limit)
 
     @contextlib.contextmanager
     def _read(self, deadline: float, *, is_query: bool = False) -> Iterator[Connection]:

@@ -42,7 +42,7 @@ final class Context {
                 logOrigin == 0
                         ? Context.class.getClassLoader()
                         : Thread.currentThread().getContextClassLoader();
-        executor = supplied != null ? supplied : Threads.pool("libraft-future", loader);
+        executor = supplied != null ? supplied : continuations(loader);
     }
 
     /** Opens a node, a store or a client, in a new context. */
@@ -98,5 +98,9 @@ final class Context {
             NativeKey.freeCollected();
             OpenNodes.leave();
         }
+    }
+
+    private static Executor continuations(ClassLoader loader) {
+        return new RelayExecutor(Threads.pool("libraft-future", loader));
     }
 }
