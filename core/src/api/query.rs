@@ -4,18 +4,20 @@
 //! same two steps, as two requests.
 
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_channel::oneshot;
 
 use super::group::Group;
-use crate::client::{QueryWatch, RetryScope, shortly_before};
-use crate::runtime::PendingQuery;
+use crate::client::{QueryWatch, RetryScope, WatchStep, Watched, shortly_before};
+use crate::runtime::{PendingQuery, WatchCalls};
 use crate::task::first;
 use crate::task::pending::Pending;
 use crate::task::scheduler::FOREVER;
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::GroupId;
 use crate::types::query::{QueryAnswer, QueryPosition};
 
 impl Group {
@@ -47,18 +49,13 @@ impl Group {
 
     /// The answers to a query: the current one, and then each that differs from the last.
     pub fn watch(&self, data: impl AsRef<[u8]>) -> QueryWatch {
-        let group = self.clone();
-        let watched = (self.group_id(), Bytes::copy_from_slice(data.as_ref()));
-        let waits = self.handle().watch_waits.clone();
+        let watched = Arc::new(self.clone());
         QueryWatch::new(
             self.scheduler(),
             RetryScope::Shortages,
-            waits,
             watched,
-            move |data, after| {
-                let group = group.clone();
-                async move { group.run_query(data, after, Duration::MAX).await }
-            },
+            self.group_id(),
+            data.as_ref(),
         )
     }
 
@@ -146,5 +143,21 @@ impl Group {
 
     fn default_timeout(&self) -> Duration {
         Duration::from_millis(self.options().proposal_timeout_ms)
+    }
+}
+
+impl Watched for Group {
+    fn wait(&self, _: GroupId, after: QueryPosition, bytes: usize) -> WatchStep<()> {
+        let group = self.clone();
+        Box::pin(async move { group.wait_for_change(after, bytes, FOREVER).await })
+    }
+
+    fn query(&self, _: GroupId, data: Bytes) -> WatchStep<QueryAnswer> {
+        let group = self.clone();
+        Box::pin(async move { group.run_query(data, None, Duration::MAX).await })
+    }
+
+    fn shared(&self) -> WatchCalls {
+        self.handle().watch_calls.clone()
     }
 }

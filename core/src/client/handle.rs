@@ -11,12 +11,12 @@ use bytes::Bytes;
 use super::attempts::{Attempts, CallKind, RetryScope};
 use super::endpoints::Endpoints;
 use super::keyed::KeyedCall;
-use super::query_watch::QueryWatch;
+use super::query_watch::{QueryWatch, WatchStep, Watched};
 use super::router::{MakeCall, RoutedCall, Router};
 use crate::control::messages::{GroupCall, ProposalAnswer, ProposalRequest, decode};
 use crate::options::GroupOptions;
 use crate::runtime::GeneratedKeys;
-use crate::runtime::SharedWaits;
+use crate::runtime::WatchCalls;
 use crate::task::canceller::CallLimits;
 use crate::task::pending::Pending;
 use crate::task::scheduler::Scheduler;
@@ -25,7 +25,6 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{GroupId, Uuid};
 use crate::types::message::Completion;
 use crate::types::proposal::ProposeOptions;
-use crate::types::query::WatchKey;
 use crate::types::query::{QueryAnswer, QueryPosition};
 
 /// How long `attach` waits for a node.
@@ -64,7 +63,7 @@ struct ClientOwner {
 struct ClientState {
     router: Router,
     generated_keys: Arc<GeneratedKeys>,
-    watch_waits: Arc<SharedWaits<WatchKey, QueryAnswer>>,
+    watch_calls: WatchCalls,
 }
 
 impl Client {
@@ -139,7 +138,7 @@ impl Client {
             state: Arc::new(ClientState {
                 router,
                 generated_keys: Arc::default(),
-                watch_waits: Arc::default(),
+                watch_calls: WatchCalls::default(),
             }),
             directory,
             is_closed: AtomicBool::new(false),
@@ -279,14 +278,9 @@ impl Client {
 
     /// The answers to a query: the current one, and then each that differs from the last.
     pub fn watch(&self, group_id: GroupId, data: impl AsRef<[u8]>) -> QueryWatch {
-        let client = self.clone();
-        let watched = (group_id, Bytes::copy_from_slice(data.as_ref()));
         let scheduler = self.router().scheduler().clone();
-        let waits = self.state().watch_waits.clone();
-        QueryWatch::new(scheduler, RetryScope::Failovers, waits, watched, move |data, after| {
-            let client = client.clone();
-            async move { client.state().query(group_id, data, after, Duration::MAX).await }
-        })
+        let watched = Arc::new(self.clone());
+        QueryWatch::new(scheduler, RetryScope::Failovers, watched, group_id, data.as_ref())
     }
 
     /// Like [`Group::change_membership`](crate::Group::change_membership), for any group, also a
@@ -353,6 +347,27 @@ impl Client {
     }
 }
 
+impl Watched for Client {
+    fn wait(&self, group_id: GroupId, after: QueryPosition, bytes: usize) -> WatchStep<()> {
+        let client = self.clone();
+        Box::pin(async move {
+            let state = client.state();
+            let _permit = state.router.admit(bytes)?;
+            let attempts = state.attempts(CallKind::LongPoll, Some(Duration::MAX));
+            state.wait_for_change(group_id, after, attempts).await
+        })
+    }
+
+    fn query(&self, group_id: GroupId, data: Bytes) -> WatchStep<QueryAnswer> {
+        let client = self.clone();
+        Box::pin(async move { client.state().query(group_id, data, None, Duration::MAX).await })
+    }
+
+    fn shared(&self) -> WatchCalls {
+        self.state().watch_calls.clone()
+    }
+}
+
 impl ClientState {
     fn attempts(&self, kind: CallKind, timeout: Option<Duration>) -> Attempts {
         let now = self.router.scheduler().now();
@@ -371,17 +386,26 @@ impl ClientState {
         let wait = self.attempts(CallKind::LongPoll, Some(timeout));
         let end = wait.end();
         if let Some(after) = after {
-            let request = |left| GroupCall::AwaitChange(after, left);
-            match repeat(router, (group_id, &OnceLock::new()), wait, &request).await {
-                // Another history ends the wait. If there is none, the query says so.
-                Err(error) if error.code != Code::GroupNotFound => return Err(error),
-                _ => {}
-            }
+            self.wait_for_change(group_id, after, wait).await?;
         }
         let attempts = self.attempts(CallKind::Query, Some(router.left(end)));
         let request = |left| GroupCall::IndexedQuery(data.clone(), left);
         let answer = repeat(router, (group_id, &OnceLock::new()), attempts, &request).await?;
         decode(&answer, Outcome::Rejected)
+    }
+
+    async fn wait_for_change(
+        &self,
+        group_id: GroupId,
+        after: QueryPosition,
+        attempts: Attempts,
+    ) -> Result<()> {
+        let request = |left| GroupCall::AwaitChange(after, left);
+        match repeat(&self.router, (group_id, &OnceLock::new()), attempts, &request).await {
+            // Another history ends the wait. If there is none, the query says so.
+            Err(error) if error.code != Code::GroupNotFound => Err(error),
+            _ => Ok(()),
+        }
     }
 
     fn close(self: &Arc<Self>) -> Pending<'_, ()> {

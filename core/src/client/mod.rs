@@ -32,5 +32,6 @@ pub use self::endpoints::{Endpoints, Network};
 pub use self::handle::Client;
 pub(crate) use self::keyed::{KeyedCall, hash_start};
 pub use self::query_watch::QueryWatch;
+pub(crate) use self::query_watch::{WatchStep, Watched};
 pub use self::router::Router;
 pub use self::session::{ControlClient, ControlSession};

@@ -10,13 +10,13 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::attempts::{Attempts, CallKind, RetryScope};
-use crate::runtime::SharedWaits;
+use crate::runtime::WatchCalls;
 use crate::task::canceller::Canceller;
 use crate::task::pending::{InFlight, Pending};
 use crate::task::scheduler::{Scheduler, start};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
-use crate::types::query::{QueryAnswer, QueryPosition, WatchKey};
+use crate::types::query::{QueryAnswer, QueryPosition};
 
 /// The answers to a query: the current one, and then each whose bytes differ from the last. A slow
 /// reader skips answers, but always gets the newest. It is a blocking [`Iterator`] and a
@@ -36,36 +36,36 @@ pub struct QueryWatch {
     has_ended: bool,
 }
 
-type Query = Pin<Box<dyn Future<Output = Result<QueryAnswer>> + Send>>;
+/// A group or a client. Its calls have no timeout, whose end would wake an idle group.
+pub(crate) trait Watched: Send + Sync {
+    fn wait(&self, group_id: GroupId, after: QueryPosition, bytes: usize) -> WatchStep<()>;
+    fn query(&self, group_id: GroupId, data: Bytes) -> WatchStep<QueryAnswer>;
+    fn shared(&self) -> WatchCalls;
+}
+
+/// It does nothing until it is polled.
+pub(crate) type WatchStep<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
 #[derive(Clone)]
 struct QuerySource {
     scheduler: Scheduler,
     scope: RetryScope,
-    query: Arc<dyn Fn(Option<QueryPosition>) -> Query + Send + Sync>,
+    watched: Arc<dyn Watched>,
+    group_id: GroupId,
+    data: Bytes,
 }
 
 impl QueryWatch {
-    /// `query` has no timeout, since the end of a wait would wake an idle group.
-    pub(crate) fn new<F: Future<Output = Result<QueryAnswer>> + Send + 'static>(
+    pub(crate) fn new(
         scheduler: Scheduler,
         scope: RetryScope,
-        waits: Arc<SharedWaits<WatchKey, QueryAnswer>>,
-        (group_id, data): (GroupId, Bytes),
-        query: impl Fn(Bytes, Option<QueryPosition>) -> F + Clone + Send + Sync + 'static,
+        watched: Arc<dyn Watched>,
+        group_id: GroupId,
+        data: &[u8],
     ) -> QueryWatch {
-        let query = Arc::new(move |after: Option<QueryPosition>| -> Query {
-            // The first answer is linearizable, so its query must begin after the watch.
-            let Some(position) = after else { return Box::pin(query(data.clone(), None)) };
-            let key = (group_id, position.formation, position.index, data.clone());
-            let waits = waits.clone();
-            let query = query.clone();
-            Box::pin(
-                async move { waits.join(key.clone(), start, move || query(key.3, after)).await },
-            )
-        });
+        let data = Bytes::copy_from_slice(data);
         QueryWatch {
-            source: QuerySource { scheduler, scope, query },
+            source: QuerySource { scheduler, scope, watched, group_id, data },
             last: None,
             next: None,
             canceller: Canceller::new(),
@@ -124,11 +124,11 @@ impl QueryWatch {
 
 impl QuerySource {
     async fn next_answer(self, last: Option<QueryAnswer>) -> Result<QueryAnswer> {
-        let QuerySource { scheduler, scope, query } = self;
-        let mut attempts = Attempts::new(CallKind::Query, scope, scheduler.now(), Duration::MAX);
+        let QuerySource { scheduler, scope, .. } = &self;
+        let mut attempts = Attempts::new(CallKind::Query, *scope, scheduler.now(), Duration::MAX);
         let mut after = last.as_ref().map(QueryPosition::from);
         loop {
-            let error = match query(after.take()).await {
+            let error = match self.query(after.take()).await {
                 Ok(answer) if last.as_ref().is_some_and(|it| it.result == answer.result) => {
                     after = Some(QueryPosition::from(&answer));
                     continue;
@@ -141,8 +141,20 @@ impl QuerySource {
                 Err(error) => error,
             };
             // The next query does not wait: the group may return from older directories.
-            attempts.retry(&scheduler, error).await?;
+            attempts.retry(scheduler, error).await?;
         }
+    }
+
+    /// A query that had begun already might have read an older state than the last answer has.
+    async fn query(&self, after: Option<QueryPosition>) -> Result<QueryAnswer> {
+        let QuerySource { watched, group_id, data, .. } = self;
+        let WatchCalls { waits, queries } = watched.shared();
+        if let Some(after) = after {
+            let key = (*group_id, after.formation, after.index, data.clone());
+            waits.join(key, start, || watched.wait(*group_id, after, data.len())).await.0?;
+        }
+        let query = || watched.query(*group_id, data.clone());
+        queries.join_fresh((*group_id, data.clone()), start, query).await
     }
 }
 

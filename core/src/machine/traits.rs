@@ -390,10 +390,13 @@ impl Machine {
     }
 
     internal! {
-        /// Lets the event loop apply the entries for which `is_brief` holds, as if the state machine
-        /// were quick. That thread asks it while the state machine is idle, so it must never block.
-        fn quick_if(self, is_brief: Box<dyn Fn(&[AppliedEntry]) -> bool + Send + Sync>) -> Machine {
-            Machine { is_brief: Some(is_brief), ..self }
+        /// Lets the event loop apply the entries for which `is_brief` holds, as for a quick state
+        /// machine. That thread asks it while the state machine is idle, so it must never block.
+        fn quick_if(
+            self,
+            is_brief: impl Fn(&[AppliedEntry]) -> bool + Send + Sync + 'static,
+        ) -> Machine {
+            Machine { is_brief: Some(Box::new(is_brief)), ..self }
         }
     }
 

@@ -56,7 +56,7 @@ pub(crate) use calls::group_handle::{GroupHandle, ticks};
 pub(crate) use calls::history::PastEvent;
 pub(crate) use calls::inbox::LoopCommand;
 pub(crate) use calls::query::PendingQuery;
-pub(crate) use calls::shared_waits::SharedWaits;
+pub(crate) use calls::shared_calls::WatchCalls;
 pub(crate) use calls::subscriptions::Subscription;
 pub(crate) use control::{ConnectionPermit, RequestOrigin};
 #[doc(hidden)]

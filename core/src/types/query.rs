@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::ids::{Index, Uuid};
 
 /// The answer to a query. Pass it as `after` to wait for a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,9 +27,6 @@ pub struct QueryPosition {
     /// See [`QueryAnswer::index`].
     pub index: Index,
 }
-
-/// The group, the position and the query of a watch that waits.
-pub(crate) type WatchKey = (GroupId, Uuid, Index, Bytes);
 
 impl From<&QueryAnswer> for QueryPosition {
     fn from(answer: &QueryAnswer) -> QueryPosition {

@@ -85,7 +85,7 @@ fn only_the_entries_that_are_brief_are_applied_on_the_event_loop() {
     let asked = Arc::new(AtomicUsize::new(0));
     let count = asked.clone();
     let member = Forwarded::start(&folder, |machine| {
-        machine.quick_if(Box::new(move |_| count.fetch_add(1, Ordering::Relaxed) > 0))
+        machine.quick_if(move |_| count.fetch_add(1, Ordering::Relaxed) > 0)
     });
     let thread_of_apply = || {
         let proposal = member.group.propose("a").timeout(TIMEOUT).submit().unwrap();
@@ -132,4 +132,19 @@ fn the_watches_of_a_group_or_a_client_run_an_equal_query_once() {
         }
         assert!(member.requests.try_recv().is_err());
     }
+}
+
+#[test]
+fn a_watch_takes_no_answer_from_a_query_that_has_begun_before_it_asked() {
+    let folder = Folder::new();
+    let member = Forwarded::start(&folder, |machine| machine);
+    let mut watches = [(); 3].map(|()| member.group.watch("q"));
+    for watch in &mut watches {
+        assert!(watch.next_timeout(Default::default()).is_none());
+    }
+    member.answer("old");
+    member.answer("new");
+    let results = watches.map(|mut watch| watch.next_timeout(TIMEOUT).unwrap().unwrap().result);
+    assert_eq!(results, ["old", "new", "new"]);
+    assert!(member.requests.try_recv().is_err());
 }

@@ -12,7 +12,7 @@ use super::group_events::GroupEvents;
 use super::pending_calls::PendingCalls;
 use super::remote_writes::RemoteWrites;
 use super::saving_state::OldStateSave;
-use super::shared_waits::SharedWaits;
+use super::shared_calls::WatchCalls;
 use super::waiting_queries::{WaiterKey, WaitingQueries};
 use super::{DoneCallback, GroupKey};
 use crate::diagnostics::counters::GroupMetrics;
@@ -30,7 +30,7 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, Term, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::problem::{ObservedProblems, Problem, ProblemKind};
-use crate::types::query::{QueryAnswer, QueryPosition, WatchKey};
+use crate::types::query::QueryPosition;
 use crate::types::status::{GroupStatus, Member, Role};
 
 /// A query that takes longer is a problem of its replica, so that clients leave it.
@@ -55,7 +55,7 @@ pub(crate) struct GroupHandle {
     pub(crate) pending: PendingCalls,
     pub(crate) remote_writes: RemoteWrites,
     pub(crate) generated_keys: Arc<GeneratedKeys>,
-    pub(crate) watch_waits: Arc<SharedWaits<WatchKey, QueryAnswer>>,
+    pub(crate) watch_calls: WatchCalls,
     /// Since when the state machine has had as many unanswered queries as it may have.
     query_begun_at: Mutex<Option<Instant>>,
     published: Mutex<PublishedState>,
@@ -191,7 +191,7 @@ impl GroupHandle {
             out_of_service: AtomicBool::new(false),
             remote_writes: RemoteWrites::default(),
             generated_keys: Arc::default(),
-            watch_waits: Arc::default(),
+            watch_calls: WatchCalls::default(),
             query_begun_at: Mutex::default(),
             published: Mutex::new(published),
             system: None,

@@ -15,7 +15,7 @@ pub(crate) mod query;
 pub(crate) mod remote_writes;
 pub(crate) mod running_groups;
 pub(crate) mod saving_state;
-pub(crate) mod shared_waits;
+pub(crate) mod shared_calls;
 pub(crate) mod subscriptions;
 mod waiting_queries;
 

@@ -297,12 +297,14 @@ impl Supervisor {
     }
 
     /// The body of a lane's thread.
-    fn work(&self, lane: Lane, receiver: &Receiver<QueuedJob>) {
+    fn work(self: &Arc<Self>, lane: Lane, receiver: &Receiver<QueuedJob>) {
         loop {
             for work in receiver.try_iter() {
                 self.perform(work);
             }
             if let Some(work) = self.await_job(lane, receiver) {
+                // The next job may have counted on this thread. The next tick tries again.
+                let _ = self.start_thread(lane);
                 self.perform(work);
                 continue;
             }

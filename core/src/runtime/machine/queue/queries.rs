@@ -24,7 +24,7 @@ pub(super) struct ConcurrentQueries {
     pub(super) calls: usize,
     /// A restore begins only after their answers.
     pub(super) unanswered: usize,
-    /// The state machine was dropped before those: see [`lingering`].
+    /// The state machine was dropped before those: see `lingering.rs`.
     pub(super) guard: Option<StateGuard>,
 }
 
