@@ -91,3 +91,15 @@ fn an_effect_is_brief_unless_it_may_touch_many_bytes() {
     assert!(!is_brief(&|draft| draft.replace(TABLE, Vec::new())));
     assert!(!object.is_brief(&[AppliedEntry::new(1, "")]), "a command");
 }
+
+#[test]
+fn an_effect_has_one_update_of_a_record_however_often_a_command_assigns_it() {
+    let mut machine = ObjectMachine::new(Class::default(), Alarm::new());
+    let effect = evaluate(&mut machine, 1, |draft| {
+        for number in 0..10_000u32 {
+            draft.put(TABLE, record(1, number.to_string().into()));
+        }
+        true
+    });
+    assert!(effect.len() < 100, "{} bytes", effect.len());
+}

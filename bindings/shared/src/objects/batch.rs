@@ -186,8 +186,9 @@ impl BatchRun {
         if let (Running::Timer { number, .. }, Outcome::Refused(why)) = (&running, &outcome) {
             self.refused_timer = Some((*number, why.as_str().into()));
         }
-        if !matches!(outcome, Outcome::Returned(_)) {
-            self.draft.roll_back(savepoint);
+        match outcome {
+            Outcome::Returned(_) => self.draft.keep(),
+            _ => self.draft.roll_back(savepoint),
         }
         self.must_store_counters |= matches!(outcome, Outcome::Returned(_) | Outcome::Raised(_));
         match (running, outcome) {

@@ -20,17 +20,13 @@ pub struct SharedObject(pub Arc<Mutex<ObjectMachine>>);
 impl SharedObject {
     /// Whether the entries are effects that an event loop may apply.
     pub fn is_brief(&self, entries: &[AppliedEntry]) -> bool {
-        let bytes: usize = entries.iter().map(|entry| entry.data.len()).sum();
-        let Some(machine) = self.0.try_lock() else { return false };
-        bytes <= EFFECT_BYTES_MAX
-            && machine.is_settled()
-            && entries.iter().all(|entry| entry.is_effect && is_brief(&entry.data))
+        self.0.try_lock().is_some_and(|machine| are_brief(&machine, entries))
     }
 
     /// Answers a request to apply such entries, and returns any other.
     pub fn apply_if_brief(&self, request: Request) -> Option<Request> {
         match request {
-            Request::Apply(Apply { entries, reply }) if self.is_brief(&entries) => {
+            Request::Apply(Apply { entries, reply }) if are_brief(&self.0.lock(), &entries) => {
                 let effects = entries.iter().map(|entry| (entry.index, &entry.data[..]));
                 let applied = self.0.lock().apply(effects);
                 reply.send(applied.map(|()| vec![Ok(Bytes::new()); entries.len()]));
@@ -39,6 +35,12 @@ impl SharedObject {
             other => Some(other),
         }
     }
+}
+
+fn are_brief(machine: &ObjectMachine, entries: &[AppliedEntry]) -> bool {
+    entries.iter().map(|entry| entry.data.len()).sum::<usize>() <= EFFECT_BYTES_MAX
+        && machine.is_settled()
+        && entries.iter().all(|entry| entry.is_effect && is_brief(&entry.data))
 }
 
 fn is_brief(mut effect: &[u8]) -> bool {

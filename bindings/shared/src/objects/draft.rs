@@ -1,6 +1,6 @@
 //! A state as a command or a query sees it: with the changes of its batch, which are tentative.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use libraft::Bytes;
 
@@ -20,6 +20,9 @@ pub struct Draft {
     /// rest. A copy for each step would make each change copy a path of the trees.
     base: State,
     base_bytes: usize,
+    /// The records whose values the step has changed, by table and identity, each with the value
+    /// that the effect gives it. So a step has one update of a record, however often it assigns.
+    updated: BTreeMap<(Bytes, Bytes), Bytes>,
 }
 
 pub(super) struct Savepoint {
@@ -58,11 +61,10 @@ impl Draft {
             return true;
         };
         if old.value != record.value {
+            let old = old.value.clone();
             let Record { identity, value, .. } = record;
-            let delta = Delta::between(&old.value, &value);
             self.state.set_value(table, &identity, value).expect("the record is there");
-            Change::Update { table: name(), identity, delta }.encode(&mut self.effect);
-            self.has_changed_records = true;
+            self.updated.entry((name(), identity)).or_insert(old);
         }
         false
     }
@@ -71,7 +73,9 @@ impl Draft {
     pub fn remove(&mut self, table: &[u8], identity: &[u8]) -> bool {
         let Some(record) = self.get(table, identity) else { return false };
         let identity = record.identity.clone();
-        self.change_record(Change::Remove { table: Bytes::copy_from_slice(table), identity });
+        let table = Bytes::copy_from_slice(table);
+        self.updated.remove(&(table.clone(), identity.clone()));
+        self.change_record(Change::Remove { table, identity });
         true
     }
 
@@ -89,6 +93,7 @@ impl Draft {
             }
         }
         if kept.is_empty() && self.count(table) > 0 {
+            self.updated.retain(|(of, _), _| of != table);
             self.change_record(Change::Clear { table: Bytes::copy_from_slice(table) });
         }
         let old = self.state.tables.get(table).cloned().unwrap_or_default();
@@ -141,8 +146,21 @@ impl Draft {
         }
     }
 
+    /// Ends a step whose changes stay.
+    pub(super) fn keep(&mut self) {
+        for ((table, identity), old) in std::mem::take(&mut self.updated) {
+            let new = &self.get(&table, &identity).expect("a removal ends its update").value;
+            if *new != old {
+                let delta = Delta::between(&old, new);
+                Change::Update { table, identity, delta }.encode(&mut self.effect);
+                self.has_changed_records = true;
+            }
+        }
+    }
+
     pub(super) fn roll_back(&mut self, to: Savepoint) {
-        if self.effect.len() > to.effect_bytes {
+        if self.effect.len() > to.effect_bytes || !self.updated.is_empty() {
+            self.updated.clear();
             self.effect.truncate(to.effect_bytes);
             let mut kept = &self.effect[self.base_bytes..];
             while !kept.is_empty() {

@@ -41,7 +41,7 @@ pub struct ObjectMachine {
 
 enum Work {
     /// Its changes are dropped.
-    Query(Draft),
+    Query(Box<Draft>),
     Batch(Box<BatchRun>),
     /// The batch takes the next piece of the outgoing effect.
     Part,
@@ -254,7 +254,7 @@ impl ObjectMachine {
             ClassFit::Differs(why) => why,
             ClassFit::Migrates => "the state has yet to be migrated to this member's class".into(),
             ClassFit::Fits | ClassFit::Converts => {
-                self.work = Work::Query(Draft::of(&self.state));
+                self.work = Work::Query(Draft::of(&self.state).into());
                 return QueryStep::OnDraft(stored.lacks(&self.class));
             }
         };
