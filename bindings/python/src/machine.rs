@@ -51,7 +51,7 @@ pub fn adopt(adapter: &Bound<'_, PyAny>, group: (Failures, GroupId)) -> PyResult
     // Otherwise each query would wait for the interpreter's lock anew.
     .with_query_scope(stay_attached);
     if let Some(object) = object {
-        machine = machine.quick_if(Box::new(move |entries| object.is_brief(entries)));
+        machine = machine.quick_if(move |entries| object.is_brief(entries));
     }
     Ok(if holds("is_object")? { machine.with_call_identity(call_identity) } else { machine })
 }

@@ -207,6 +207,9 @@ def test_queries_share_a_connection_that_keeps_its_limits_and_serves_no_read(
         with member.read() as connection:
             assert connection.execute(large).fetchone()[0] == 5000000
     assert len(prepared) == 1
+    member.query("SELECT length(?)", ["x" * 100_000])
+    member.query(CENTS)
+    assert len(prepared) == 2, "a connection keeps no large parameter"
     with fails(Code.QUERY_FAILED, "too big"):
         member.query(large)
 

@@ -3,10 +3,9 @@
 import asyncio
 import sys
 
-from load import awaited, blocking, next_item, next_key, serve
-
 import libraft
 import libraft.sqlite
+from load import awaited, blocking, next_item, next_key, serve
 
 FEATURE, NODE_ID, DIRECTORY, *ADDRESSES = sys.argv[1:]
 MEMBERS = dict(enumerate(ADDRESSES, 1))

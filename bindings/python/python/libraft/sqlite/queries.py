@@ -22,7 +22,7 @@ TIME_MAX_S = 2.0
 ANSWER_BYTES_MAX = 4 << 20
 
 _COLUMNS_MAX = 256
-_CACHED_SQL_MAX = 16 << 10
+_CACHED_BYTES_MAX = 16 << 10
 _CHECK_INTERVAL_S = 0.02
 
 
@@ -58,8 +58,8 @@ def answer(reader: Connection, data: bytes, time_limit: TimeLimit) -> bytes:
         parameters = {name: _unpack(one) for name, one in packed.items()}
     else:
         parameters = [_unpack(one) for one in packed]
-    # A connection caches its statements.
-    reader.is_reusable &= len(sql) <= _CACHED_SQL_MAX
+    # A connection caches its statements, with their last parameters.
+    reader.is_reusable &= len(data) <= _CACHED_BYTES_MAX
     rows, size_bytes = [], 1
     time_limit.begin(reader)
     try:
