@@ -262,10 +262,16 @@ fn raftctl_backup_replaces_a_chain_that_it_cannot_read_back_and_verify_names_the
     site.expect(&["restore", "--yes"], true, "is restored");
     assert_eq!(site.value().as_deref(), Some("kept"));
 
+    // A schedule would race with these backups, and begin chains of its own.
+    let archive = site.options.backup_to.take();
+    site.start("shop", 1);
+    site.options.backup_to = archive;
     site.back_up("first");
     let middle = site.back_up(&"middle".repeat(100_000));
     site.back_up("within");
     site.back_up(&"last".repeat(250_000));
+    site.start("shop", 1);
+    site.store();
     for folder in [&doomed.chain, &middle.chain] {
         site.expect(&["backups", "remove", folder, "--yes", "--force"], true, "removed");
     }
