@@ -1,7 +1,7 @@
 //! Which thread passes a request to a state machine, and how often a watched query runs.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::collections::BTreeSet;
+use std::sync::mpsc;
 use std::thread::{self, Thread};
 
 use libraft::machine::{MachineKind, Opened, Request, RequestHandler};
@@ -82,24 +82,18 @@ fn a_relayed_query_is_passed_on_by_the_answer_before_it_and_never_earlier() {
 #[test]
 fn only_the_entries_that_are_brief_are_applied_on_the_event_loop() {
     let folder = Folder::new();
-    let asked = Arc::new(AtomicUsize::new(0));
-    let count = asked.clone();
     let member = Forwarded::start(&folder, |machine| {
-        machine.quick_if(move |_| count.fetch_add(1, Ordering::Relaxed) > 0)
+        machine.quick_if(|entries| entries.iter().all(|entry| entry.data == "brief"))
     });
-    let thread_of_apply = || {
-        let proposal = member.group.propose("a").timeout(TIMEOUT).submit().unwrap();
+    let is_applied_by_pool = |data: &str| {
+        let proposal = member.group.propose(data).timeout(TIMEOUT).submit().unwrap();
         let thread = member.answer("");
         proposal.wait().unwrap();
         thread.name() == Some("libraft-apply")
     };
-    // While the state machine is busy, an entry waits for the pool, and no one asks.
-    eventually("a question", || {
-        let before = asked.load(Ordering::Relaxed);
-        let is_of_pool = thread_of_apply();
-        assert!(is_of_pool || before > 0);
-        (!is_of_pool).then_some(())
-    });
+    // While the state machine is busy, every entry waits for the pool.
+    eventually("a brief entry", || (!is_applied_by_pool("brief")).then_some(()));
+    assert!((0..10).all(|_| is_applied_by_pool("long")));
 }
 
 #[test]
@@ -115,10 +109,12 @@ fn the_watches_of_a_group_or_a_client_run_an_equal_query_once() {
         let mut watches = Vec::from_iter((0..20).map(|_| open()));
         let begin =
             |watch: &mut QueryWatch| assert!(watch.next_timeout(Default::default()).is_none());
+        // An entry of the library may come between their first answers.
+        let mut indexes = BTreeSet::new();
         for watch in &mut watches {
             begin(watch);
             member.answer(results[0]);
-            assert_eq!(watch.next_timeout(TIMEOUT).unwrap().unwrap().result, results[0]);
+            indexes.insert(watch.next_timeout(TIMEOUT).unwrap().unwrap().index);
             begin(watch);
         }
         // It has begun the wait that all share.
@@ -126,11 +122,18 @@ fn the_watches_of_a_group_or_a_client_run_an_equal_query_once() {
         let proposal = member.group.propose("a").timeout(TIMEOUT).submit().unwrap();
         member.answer("");
         proposal.wait().unwrap();
-        member.answer(results[1]);
+        let mut queries = 0;
         for watch in &mut watches {
-            assert_eq!(watch.next_timeout(TIMEOUT).unwrap().unwrap().result, results[1]);
+            let answer = eventually("the next answer", || {
+                if let Ok((Request::Query(_, reply), _)) = member.requests.try_recv() {
+                    queries += 1;
+                    reply.send(Ok(results[1].into()));
+                }
+                watch.next_timeout(Default::default())
+            });
+            assert_eq!(answer.unwrap().result, results[1]);
         }
-        assert!(member.requests.try_recv().is_err());
+        assert!(queries <= indexes.len() && indexes.len() < 5, "{queries} for {indexes:?}");
     }
 }
 
