@@ -1,4 +1,4 @@
-//! Compresses the next blocks of a backup on other threads, while its own reads and stores.
+//! Compresses the blocks of a backup on other threads, while the backup's thread does the I/O.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};

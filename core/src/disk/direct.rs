@@ -31,6 +31,7 @@ pub struct DirectWriter {
 impl DirectWriter {
     /// From now on, `write` is called with `file`, which is open at `path`.
     pub fn attach(&mut self, disk: &dyn Disk, path: &Path, file: &dyn File) {
+        // The old descriptor is closed first, since the process may have none to spare.
         self.direct = None;
         self.direct = open_direct(disk, path, file);
     }

@@ -93,7 +93,7 @@ impl<T> RwLock<T> {
 #[derive(Debug, Default)]
 pub struct Condvar {
     inner: std::sync::Condvar,
-    /// It changes only under the caller's mutex, which so orders it before a notification.
+    /// A waiter raises it under the mutex, so a thread that has held the mutex since sees that.
     waiting: AtomicUsize,
 }
 

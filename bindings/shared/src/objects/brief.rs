@@ -9,8 +9,9 @@ use libraft::machine::{AppliedEntry, Apply, Request};
 use super::machine::ObjectMachine;
 use super::state::Change;
 
-/// Effects of this size take well under a millisecond, if their records have at most the second.
+/// The most bytes of effects in a brief request.
 const EFFECT_BYTES_MAX: usize = 4 << 10;
+/// The largest record that a brief effect updates. An update copies the whole record.
 const RECORD_BYTES_MAX: usize = 64 << 10;
 
 /// The state of an object, which the handler of its requests shares with the language.

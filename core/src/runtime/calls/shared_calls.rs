@@ -22,13 +22,13 @@ pub(crate) struct WatchCalls {
 }
 
 /// A task joins the call that runs for its key, or else begins one. The call is dropped when its
-/// last task has left.
+/// last task has left, whereas a run of the client's `SharedRuns` always completes.
 pub(crate) struct SharedCalls<K, T>(Mutex<BTreeMap<K, SharedCall<T>>>);
 
 struct SharedCall<T> {
     tasks: Vec<oneshot::Sender<Result<T>>>,
     interest: Weak<Interest>,
-    /// Until then, its task waits for those that were woken before it, which so join in time.
+    /// Set at the call's first poll. Tasks that were woken earlier run first, and can still join.
     has_begun: bool,
 }
 

@@ -45,6 +45,7 @@ class Method[**P, R]:
     _timeout: _Wait = DEFAULT
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        # The first attempt is spelled out here and in `aio`, which saves most calls a generator.
         data = self._encode(args, kwargs)
         began = time.monotonic()
         try:

@@ -209,8 +209,7 @@ class Transaction:
             self._write_whole(plain_object(type(self._layout.instance), self.load_all()))
         else:
             self._write_attributes()
-        if self._codec.has_instances:
-            self._codec.fields.check_copies()
+        self._codec.check_copies()
 
     def store(self, instance: Any) -> None:
         """Writes an object into the empty state: whole, if it cannot be taken apart."""
@@ -235,9 +234,9 @@ class Transaction:
         self._records.replace(ATTRIBUTES, [(_WHOLE, b"", data), *empty])
 
     def _write_attributes(self) -> None:
-        # All is encoded first: one attribute may hold the view of another.
         if all(map(self._is_written, self.values)) and self._loaded <= self.values.keys():
             return
+        # All is encoded first: one attribute may hold the view of another.
         writes = [self._encode(name, value) for name, value in self.values.items()]
         self._codec.check_sharing()
         records = self._records

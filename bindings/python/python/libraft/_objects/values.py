@@ -124,7 +124,6 @@ class Codec:
 
     refusal: str | None = None
     """Why this class cannot read a record. The call is refused, whatever it has caught."""
-    has_instances = False
 
     def __init__(self, classes: Classes, purpose: Purpose = "command") -> None:
         self.classes = classes
@@ -133,8 +132,12 @@ class Codec:
 
     @functools.cached_property
     def fields(self) -> Fields:
-        self.has_instances = True
         return Fields(self.purpose, self.refuse, self.classes.samples)
+
+    def check_copies(self) -> None:
+        """See `Fields.check_copies`. A call that has met no instance has no `fields` yet."""
+        if "fields" in vars(self):
+            self.fields.check_copies()
 
     def refuse(self, why: str) -> NoReturn:
         self.refusal = why
