@@ -34,8 +34,8 @@ pub(super) struct PendingRun {
 }
 
 impl PendingRecords {
-    pub fn new() -> PendingRecords {
-        PendingRecords { batch: JournalBatch::new(), must_sync: false, runs: Vec::new() }
+    pub fn new() -> Box<PendingRecords> {
+        Box::new(PendingRecords { batch: JournalBatch::new(), must_sync: false, runs: Vec::new() })
     }
 
     /// Clears the records, keeping the allocation for the next barrier.
@@ -124,16 +124,16 @@ pub(super) struct BarrierResult {
 
 /// Everything appended since the last barrier, ready to be written. At most one exists at a time.
 pub struct Barrier {
-    pub(super) writer: JournalWriter,
-    pub(super) pending: PendingRecords,
+    pub(super) writer: Box<JournalWriter>,
+    pub(super) pending: Box<PendingRecords>,
     /// Its last record is a seal.
     pub(super) is_sealed: bool,
 }
 
 /// A barrier that has run.
 pub struct FinishedBarrier {
-    pub(super) writer: JournalWriter,
-    pub(super) pending: PendingRecords,
+    pub(super) writer: Box<JournalWriter>,
+    pub(super) pending: Box<PendingRecords>,
     pub(super) result: Result<BarrierResult>,
 }
 

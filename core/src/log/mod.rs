@@ -202,12 +202,12 @@ pub struct Log {
     next_log_id: LogId,
     appended_lsn: Lsn,
     durable_lsn: Lsn,
-    pending: PendingRecords,
+    pending: Box<PendingRecords>,
     /// A second buffer, for records appended during a barrier. `None` while a barrier
     /// is in progress.
-    spare: Option<PendingRecords>,
+    spare: Option<Box<PendingRecords>>,
     /// `None` while a barrier owns it.
-    writer: Option<JournalWriter>,
+    writer: Option<Box<JournalWriter>>,
     barrier_bytes: u64,
     /// Bytes left in the active segment.
     room: u64,
@@ -312,7 +312,7 @@ impl Log {
             durable_lsn: recovered.last_lsn,
             pending: PendingRecords::new(),
             spare: Some(PendingRecords::new()),
-            writer: Some(writer),
+            writer: Some(Box::new(writer)),
             barrier_bytes: 0,
             ready_bytes: ready.iter().map(|file| file.bytes).sum(),
             ready,

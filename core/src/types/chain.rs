@@ -114,15 +114,14 @@ impl ByteChain {
         skip: usize,
     ) -> impl Iterator<Item = &[u8]> + Clone {
         let mut from = position.copied + skip;
-        let shared = self.shared[position.shared..].iter();
-        let pieces = shared.flat_map(move |(to, bytes)| {
-            let before = &self.copied[std::mem::replace(&mut from, *to)..*to];
-            [before, &bytes[..]]
-        });
-        let last =
-            self.shared[position.shared..].last().map_or(position.copied + skip, |(to, _)| *to);
-        let pieces = pieces.chain(std::iter::once(&self.copied[last..]));
-        pieces.filter(|piece| !piece.is_empty())
+        let mut shared = &self.shared[position.shared..];
+        std::iter::from_fn(move || {
+            let to = shared.first().map_or(self.copied.len(), |(to, _)| *to);
+            if from < to {
+                return Some(&self.copied[std::mem::replace(&mut from, to)..to]);
+            }
+            shared.split_off_first().map(|(_, bytes)| &bytes[..])
+        })
     }
 
     /// All pieces. Shared pieces are not copied; the others are.

@@ -37,8 +37,6 @@ use crate::log::{Barrier, Lsn, Record};
 use crate::types::ids::GroupId;
 
 /// What the thread that runs the loop must do after a turn.
-// A turn is returned by value and matched immediately, so boxing the barrier would gain nothing.
-#[allow(clippy::large_enum_variant)]
 pub enum TurnOutcome {
     Again,
     /// Run the barrier without the loop's lock, then call `barrier_done`.

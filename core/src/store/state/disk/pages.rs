@@ -13,6 +13,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::{fmt, io};
 
+use crc_fast::{CrcAlgorithm, Digest};
 use redb::{BackendError, StorageBackend};
 
 use crate::disk::File;
@@ -183,7 +184,9 @@ fn place_of_sums(first_page: u64, count: usize) -> Range<usize> {
 
 /// It depends on the number, so that a page is not accepted at another place.
 fn sum_of(number: u64, page: &[u8]) -> [u8; SUM_BYTES] {
-    crc32c::crc32c_append(number as u32, page).to_le_bytes()
+    let mut sum = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, (!(number as u32)).into());
+    sum.update(page);
+    (sum.finalize() as u32).to_le_bytes()
 }
 
 fn verify(number: u64, page: &[u8], sum: &[u8]) -> io::Result<()> {
@@ -200,6 +203,15 @@ mod tests {
 
     use super::*;
     use crate::disk::{Disk, FileSystem, OpenMode};
+
+    #[test]
+    fn the_checksum_of_a_page_is_a_crc32c_that_continues_its_number() {
+        let page = Vec::from_iter((0..PAGE_BYTES).map(|at| (at % 251) as u8));
+        for number in [0, 1, 70_000, 1 << 33] {
+            let expected = crc32c::crc32c_append(number as u32, &page);
+            assert_eq!(sum_of(number, &page), expected.to_le_bytes());
+        }
+    }
 
     #[test]
     fn the_checksums_of_more_runs_than_are_cached_are_in_the_file_before_a_header() {
