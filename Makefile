@@ -34,9 +34,12 @@ CONFORMANCE  = $(MAKE) --no-print-directory -C tests/conformance PROFILE=$(PROFI
 # $(call example,NAME) compiles a server of examples/c.
 example      = $(CC) $(CFLAGS) -std=c23 -Wall -Wextra -pedantic -Werror -Iinclude examples/c/$(1).c \
     examples/c/server.c -o $(BUILD)/$(1) $(BUILD)/libraft.a -pthread -ldl -lm
+# $(call cpp-example,PATH,NAME) compiles a program of examples/cpp.
+cpp-example  = $(CXX) $(CFLAGS) -std=c++23 -Wall -Wextra -pedantic -Werror -Iinclude examples/cpp/$(1).cpp \
+    -o $(BUILD)/$(2) $(BUILD)/libraft.a -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help demo demo-mixed demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv cache sql \
+.PHONY: help demo demo-mixed demo-redis demo-encrypted demo-sql demo-rocksdb demo-disaster demo-patroni setup test test-long lint sim lib raftctl kv cache sql \
         bench bench-instructions bench-compare bench-groups bench-snapshots bench-store bench-interfaces \
         generate docs docs-pages dist install clean
 
@@ -50,10 +53,20 @@ demo: ## run a cluster, kill its leader and add a node (needs cargo and a C comp
 	@$(call example,kv)
 	@$(BUILD)/demo --kv $(BUILD)/kv --source . --work target/demo
 
-demo-mixed: ## the same, with the key-value programs of all languages as one cluster
+demo-mixed: ## the same, with the key-value programs of five languages as one cluster
 	@.ci/setup conformance
 	@$(CONFORMANCE) all examples
 	@$(BUILD)/conformance demo --profile $(PROFILE)
+
+demo-redis: lib ## three members that speak Redis's protocol: kill the leader under redis-benchmark
+	@.ci/setup redis
+	@$(call cpp-example,redis/server,redis)
+	@tests/examples/redis $(BUILD)/redis $(or $(ARGS),100000)
+
+demo-encrypted: lib ## a node whose log and snapshots are encrypted: no file has the payload
+	@.ci/setup encrypted
+	@$(call cpp-example,encrypted/notes,notes) -lcrypto -lsqlite3
+	@tests/examples/encrypted $(BUILD)/notes
 
 demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and add a member
 	@tests/examples/sql/demo $(BUILD)/sql

@@ -135,7 +135,7 @@
 //   `call`              The function stores a handle there, and returns at once. Wait for it with
 //                       libraft_call_wait or a getter, or end it with libraft_call_cancel. Free it.
 //   `how->callback`     The function returns at once. The callback gets a libraft_completion.
-//   `how->queue`        The same through a libraft_queue, which has a descriptor for poll or epoll.
+//   `how->queue`        The same through a libraft_queue, on your own thread: see EVENT LOOPS.
 //
 // A call with a callback or a queue may have a handle too. If a function that returns at once
 // fails, there is no call, no handle and no completion. Otherwise the call completes exactly once,
@@ -158,6 +158,22 @@
 //   int failed = libraft_group_take_snapshot(group, &how, &call, &error) ||
 //                libraft_call_get_number(call, &index, &error);
 //   libraft_call_free(call);
+//
+//
+// EVENT LOOPS
+//
+// A libraft_queue has a descriptor for poll, epoll and the like. When that is readable, call
+// libraft_queue_poll. It runs the callbacks of all that was given the queue, and returns what has no
+// callback. So a program with one thread needs no locks.
+//
+//   `queue` of libraft_call_options    the completion of a call
+//   libraft_call_notify                the same, for a call that was already made
+//   `queue` of libraft_state_machine   its requests
+//   libraft_group_set_event_queue      the events of a group
+//
+// The library's threads still run `destroy`, `release_snapshot`, the save of a prepared snapshot
+// and `concurrent_queries`. The thread that polls for a state machine must not block in a call of
+// its group: it would wait for itself. To close the node, make that call with the queue too.
 //
 //
 // CLIENTS
@@ -217,8 +233,9 @@
 // CLOSING
 //
 // When libraft_node_close has succeeded, or libraft_node_free has returned, no callback of the node
-// runs or will run: none of its state machines, calls, events, storages and extensions. The state
-// machines have been destroyed. The same holds for a store and a client.
+// runs or will run on the library's threads: none of its state machines, calls, events, storages
+// and extensions. A state machine has been destroyed, unless one of its requests is unanswered or
+// in a queue. The same holds for a store and a client.
 //
 //                        libraft_node_close                      libraft_node_free
 //   a callback hangs     Waits until its timeout. For a storage  Waits without limit. To avoid
@@ -231,9 +248,10 @@
 // seconds with LIBRAFT_ERR_STORAGE_FAILED, and libraft_node_free waits for the disk.
 //
 // The program's own later calls may still run `destroy` or `release_snapshot`, on their thread. The
-// answer to a pending request does so for its state machine. And since nodes may share a storage or
-// an extension, that is destroyed with the last handle that refers to it: its own, or one of such a
-// node or of its groups, stores and clients.
+// answer to a pending request does so for its state machine, and so does the poll or the free of a
+// queue that holds one. A poll also delivers the remaining completions and events. And since nodes
+// may share a storage or an extension, that is destroyed with the last handle that refers to it:
+// its own, or one of such a node or of its groups, stores and clients.
 //
 //
 // THREADS
@@ -243,12 +261,12 @@
 // LIBRAFT_ERR_WOULD_DEADLOCK instead, and does nothing, even if it is a close. There, give a call a
 // handle, a callback or a queue.
 //
-// Callbacks run on the library's threads, so guard a state that other threads read. Any two may run
-// at the same time, quick ones too, unless their comment says otherwise: so guard what groups
-// share. Completion callbacks, the log callback, `destroy`, `release_snapshot` and the callbacks of
-// a storage may also run inside a function that the program calls. No exception or longjmp may
-// leave a callback. On the library's threads, a callback has at least 8 MiB of stack: see the
-// node's `callback_stack_bytes`.
+// Without a queue, callbacks run on the library's threads, so guard a state that other threads read.
+// Any two may run at the same time, quick ones too, unless their comment says otherwise: so guard
+// what groups share. Completion callbacks, the log callback, `destroy`, `release_snapshot` and the
+// callbacks of a storage may also run inside a function that the program calls. No exception or
+// longjmp may leave a callback. On the library's threads, a callback has at least 8 MiB of stack:
+// see the node's `callback_stack_bytes`.
 //
 // Threads that run callbacks take the signal mask of the thread that opened the node, except that
 // they always block SIGPIPE and SIGXFSZ, and never a fault signal such as SIGSEGV. The library
@@ -704,6 +722,19 @@
 // - A power failure may lose the entries applied since the last `sync`. The library then reapplies
 //   them.
 #define LIBRAFT_MACHINE_ON_DISK 2
+// Like LIBRAFT_MACHINE_IN_MEMORY, but the library forks the process between two other callbacks,
+// and calls `save_snapshot` in the child. Entries are applied while the child saves its copy of
+// the state. Not on Windows.
+//
+// - The child has only that thread, so `save_snapshot` must take no lock that another thread of
+//   the program may hold, and needs none. It may allocate memory.
+// - Of the library's handles it has only its request and its writer. It has no descriptor above 2,
+//   and blocks all signals. What it changes in memory is lost.
+// - It must answer before it returns. If it fails or the child dies, only that snapshot fails.
+// - The library kills and reaps the child. The program gets SIGCHLD, and may reap it too.
+// - The pause of a fork grows with the memory of the process, and the pages that change meanwhile
+//   take memory twice.
+#define LIBRAFT_MACHINE_FORKING 3
 
 // Open the state machine. See libraft_open_callback.
 #define LIBRAFT_REQUEST_OPEN 1
@@ -747,8 +778,8 @@ typedef struct libraft_node libraft_node;
 // libraft_query_watch_take until it gives NULL, and then wait for libraft_query_watch_ready.
 typedef struct libraft_query_watch libraft_query_watch;
 
-// A queue that delivers completions, and requests to state machines, without callbacks. The
-// program polls it.
+// Brings completions, events and the requests of state machines to a thread of the program: see
+// EVENT LOOPS.
 typedef struct libraft_queue libraft_queue;
 
 // A request to a state machine, a storage or another table of callbacks. Valid until it is
@@ -864,6 +895,56 @@ typedef struct libraft_query_answer {
   size_t result_len;
 } libraft_query_answer;
 
+// Called once for a call, with one completion, or with one for each entry of a batch, in order.
+typedef void (*libraft_completion_callback)(void *user_data,
+                                            const struct libraft_completion *const *completions,
+                                            size_t completions_count);
+
+// Frees the `user_data` of callbacks: see OWNERSHIP. It may be NULL wherever it is passed.
+typedef void (*libraft_destroy_callback)(void *user_data);
+
+// How a call is made: see CALLS.
+typedef struct libraft_call_options {
+  size_t struct_size;
+  // The call ends after this long, retries included, with an error that says what it has waited
+  // for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
+  // time that is left, pass at least 1.
+  uint64_t timeout_ms;
+  // Gets the completion, on a completion thread of the node, the store or the client. Other
+  // callbacks may run at the same time, or wait for it, and so may their calls' handles. It may
+  // run before the function that makes the call returns, and even inside it. That of a close, or
+  // of a call on an archive, runs on another thread, must not block, and may outlast a close.
+  libraft_completion_callback callback;
+  // Gets the completion. Its poll runs `callback`, or returns the completion if there is none.
+  struct libraft_queue *queue;
+  // Passed on with the completion.
+  void *user_data;
+  // 1 if the callback takes only microseconds and never blocks. For proposals, queries and
+  // libraft_group_read_index without a handle, the thread that completes the call then runs it,
+  // which saves a thread switch.
+  int32_t quick;
+  int32_t reserved0;
+  // The fields from here to `idempotent` are only for libraft_group_propose and
+  // libraft_client_propose, and `expected_term` also for libraft_group_propose_batch. Other
+  // functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
+  //
+  // Makes the call safe to repeat, from any process: an entry whose key the group knows is not
+  // applied, and its caller gets the first result. The same key with other bytes fails with
+  // LIBRAFT_ERR_IDEMPOTENCY_CONFLICT. The key is copied. NULL means none.
+  const void *idempotency_key;
+  size_t idempotency_key_len;
+  // The entry is appended in this term, or the call fails with LIBRAFT_ERR_TERM_MISMATCH. 0
+  // means any term, so take it from LIBRAFT_EVENT_LEADER_START: `leading_term` may be 0 by now.
+  uint64_t expected_term;
+  // 1 has the library generate a key, if there is none. A call with a key is repeated through
+  // failovers until its timeout, and its entry is applied at most once.
+  int32_t idempotent;
+  int32_t reserved1;
+  // Gets `user_data` in place of the completion, if `queue` is freed before it has delivered
+  // that. It may run on any thread, and must not block.
+  libraft_destroy_callback abandon;
+} libraft_call_options;
+
 // One step of a membership change.
 typedef struct libraft_member_change {
   size_t struct_size;
@@ -880,49 +961,6 @@ typedef struct libraft_member_change {
   // until the old one is removed, and a removal or a demotion must then name one.
   const char *incarnation;
 } libraft_member_change;
-
-// Called once for a call, with one completion, or with one for each entry of a batch, in order.
-typedef void (*libraft_completion_callback)(void *user_data,
-                                            const struct libraft_completion *const *completions,
-                                            size_t completions_count);
-
-// How a call is made: see CALLS.
-typedef struct libraft_call_options {
-  size_t struct_size;
-  // The call ends after this long, retries included, with an error that says what it has waited
-  // for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
-  // time that is left, pass at least 1.
-  uint64_t timeout_ms;
-  // Gets the completion, on a completion thread of the node, the store or the client. Other
-  // callbacks may run at the same time, or wait for it, and so may their calls' handles. It may
-  // run before the function that makes the call returns, and even inside it. That of a close, or
-  // of a call on an archive, runs on another thread, must not block, and may outlast a close.
-  libraft_completion_callback callback;
-  // Gets the completion, in place of a callback.
-  struct libraft_queue *queue;
-  // Passed on with the completion.
-  void *user_data;
-  // 1 if the callback takes only microseconds and never blocks. For proposals, queries and
-  // libraft_group_read_index without a handle, the thread that completes the call then runs it,
-  // which saves a thread switch.
-  int32_t quick;
-  int32_t reserved0;
-  // This field and those after it are only for libraft_group_propose and libraft_client_propose.
-  // Other functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
-  //
-  // Makes the call safe to repeat, from any process: an entry whose key the group knows is not
-  // applied, and its caller gets the first result. The same key with other bytes fails with
-  // LIBRAFT_ERR_IDEMPOTENCY_CONFLICT. The key is copied. NULL means none.
-  const void *idempotency_key;
-  size_t idempotency_key_len;
-  // The entry is appended in this term, or the call fails with LIBRAFT_ERR_TERM_MISMATCH. 0
-  // means any term, so take it from LIBRAFT_EVENT_LEADER_START: `leading_term` may be 0 by now.
-  uint64_t expected_term;
-  // 1 has the library generate a key, if there is none. A call with a key is repeated through
-  // failovers until its timeout, and its entry is applied at most once.
-  int32_t idempotent;
-  int32_t reserved1;
-} libraft_call_options;
 
 // How a client reaches a cluster. Set `addresses`.
 typedef struct libraft_connect_options {
@@ -1094,13 +1132,10 @@ typedef struct libraft_event {
   int32_t reserved0;
 } libraft_event;
 
-// Called for each event of a group, in order, on a completion thread of the node. While it blocks,
-// up to 1,024 events are queued, and others are dropped.
+// Called for each event of a group, in order, on a completion thread of the node or in the poll
+// of a queue. Up to 1,024 events wait for it, and others are dropped.
 typedef void (*libraft_event_callback)(void *user_data, uint64_t group_id,
                                        const struct libraft_event *event);
-
-// Frees the `user_data` of callbacks: see OWNERSHIP. It may be NULL wherever it is passed.
-typedef void (*libraft_destroy_callback)(void *user_data);
 
 // One of the members that form a group.
 typedef struct libraft_initial_member {
@@ -1353,10 +1388,10 @@ typedef struct libraft_state_machine {
   // 1 if `apply` takes only microseconds and never blocks. An event loop of the node then calls
   // it directly, which saves a thread switch. Otherwise 0.
   int32_t quick;
-  // If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
-  // and `release_snapshot`. Do not free the queue before the group is stopped. The thread that
-  // answers them must not block in a call of the group: it would wait for itself. Answer a
-  // kind of request that you do not serve, such as a query, with a failure.
+  // If set, the requests go to this queue. Its poll runs the callbacks, except those that may
+  // overlap with others: see EVENT LOOPS. If there are none but `destroy` and
+  // `release_snapshot`, it returns the requests. Answer a kind that you do not serve, such as a
+  // query, with a failure. Do not free the queue before the group is stopped.
   struct libraft_queue *queue;
   // Required for on-disk state machines. May be NULL for others.
   libraft_open_callback open;
@@ -1601,7 +1636,16 @@ typedef struct libraft_request_info {
   size_t data_len;
 } libraft_request_info;
 
-// What libraft_queue_poll has taken out of a queue.
+// An event that libraft_queue_poll returns.
+typedef struct libraft_group_event {
+  size_t struct_size;
+  uint64_t group_id;
+  // That of libraft_group_set_event_queue.
+  void *user_data;
+  const struct libraft_event *event;
+} libraft_group_event;
+
+// What libraft_queue_poll has taken out of a queue, apart from what had a callback.
 typedef struct libraft_queue_events {
   size_t struct_size;
   // Those of a batch are adjacent, and in order.
@@ -1610,6 +1654,9 @@ typedef struct libraft_queue_events {
   // Each stays valid until libraft_request_complete, also after the next poll.
   const struct libraft_request_info *const *requests;
   size_t requests_count;
+  // Those of one group are in order.
+  const struct libraft_group_event *const *group_events;
+  size_t group_events_count;
 } libraft_queue_events;
 
 // A log record of the library. Its strings are in UTF-8, end with a NUL, and are valid only during
@@ -1742,6 +1789,14 @@ LIBRAFT_NODISCARD
 int32_t libraft_call_get_query_answer(struct libraft_call *call,
                                       const struct libraft_query_answer **query_answer,
                                       struct libraft_error **error);
+
+// Sends the completion of a call to the callback or the queue of `how` as well, at once if the
+// call has completed. The completion has no `call`: use this handle for a getter. The timeout of
+// the call stays, and the limits of the queue do not apply. Without a queue, the callback runs on
+// a thread that all nodes of the process share, and may outlast a close.
+LIBRAFT_NODISCARD
+int32_t libraft_call_notify(struct libraft_call *call, const struct libraft_call_options *how,
+                            struct libraft_error **error);
 
 // Whether a call has completed. If not, this blocks for up to `wait_ms`, which may be 0. The call
 // continues after that time.
@@ -1956,7 +2011,8 @@ int32_t libraft_group_propose(struct libraft_group *group, const void *data, siz
 //
 // Each entry has a completion of its own, and may fail alone. The code of the whole call is that
 // of the first entry that has failed, and its outcome is unknown unless all have the same.
-// Optional result: libraft_call_get_completion.
+// `how` may give an expected term, which holds for each entry. Optional result:
+// libraft_call_get_completion.
 LIBRAFT_NODISCARD
 int32_t libraft_group_propose_batch(struct libraft_group *group, const void *data,
                                     const size_t *offsets, size_t count,
@@ -1988,6 +2044,15 @@ int32_t libraft_group_set_event_callback(struct libraft_group *group,
                                          libraft_event_callback callback, void *user_data,
                                          libraft_destroy_callback destroy,
                                          struct libraft_error **error);
+
+// Like libraft_group_set_event_callback, which it replaces, but the events go to a queue. Its poll
+// runs `callback` for each, or returns them if that is NULL. Events that are in the queue when the
+// group stops, or when this is replaced, are still delivered.
+LIBRAFT_NODISCARD
+int32_t libraft_group_set_event_queue(struct libraft_group *group, struct libraft_queue *queue,
+                                      libraft_event_callback callback, void *user_data,
+                                      libraft_destroy_callback destroy,
+                                      struct libraft_error **error);
 
 // Starts a group on a node, or resumes the group stored in the data directory. Returns at once.
 // libraft_group_wait_ready waits until it can serve calls, and reports what goes wrong meanwhile.
@@ -2187,8 +2252,9 @@ int32_t libraft_queue_fd(const struct libraft_queue *queue, int32_t *fd,
                          struct libraft_error **error);
 
 // Frees a queue, and the events of its last poll. Pending calls continue, but their completions
-// are lost. Requests that are still in the queue fail. If another thread polls the queue, end that
-// first: wake it with a completion, such as that of libraft_node_close.
+// are lost: see `abandon` in libraft_call_options. Requests that are still in the queue fail. If
+// another thread polls the queue, end that first: wake it with a completion, such as that of
+// libraft_node_close.
 void libraft_queue_free(struct libraft_queue *queue);
 
 // Opens a queue. `options` may be NULL for the defaults.
@@ -2196,12 +2262,14 @@ LIBRAFT_NODISCARD
 int32_t libraft_queue_open(const struct libraft_queue_options *options,
                            struct libraft_queue **queue, struct libraft_error **error);
 
-// Takes up to `count_max` calls and requests out of the queue; 0 means all. If it is empty, this
-// blocks for up to `wait_ms`, which may be 0 or LIBRAFT_WAIT_FOREVER, and then succeeds without
-// any. `*events` belongs to the queue, and is valid until its next poll.
+// Takes up to `count_max` items out of the queue; 0 means all that it holds now. An item is a
+// call, a request, or the events of one group. This runs the callbacks of those that have one, and
+// returns the others. If the queue is empty, it blocks for up to `wait_ms`, which may be 0 or
+// LIBRAFT_WAIT_FOREVER, and then succeeds without any. `*events` belongs to the queue, and is
+// valid until its next poll.
 //
-// Fails with LIBRAFT_ERR_BUSY if another thread is polling the queue, and with LIBRAFT_ERR_CLOSED
-// if the queue is freed meanwhile.
+// Fails with LIBRAFT_ERR_BUSY if the queue is being polled, and with LIBRAFT_ERR_CLOSED if it is
+// freed meanwhile.
 LIBRAFT_NODISCARD
 int32_t libraft_queue_poll(struct libraft_queue *queue, size_t count_max, uint64_t wait_ms,
                            const struct libraft_queue_events **events,

@@ -71,6 +71,8 @@
  *   store.get("a", 500ms).value()                the same with a timeout, and returns the value
  *   store.get("a", callback).accepted()          passes the Result to a callback
  *   store.get("a", {500ms, callback}).cancel()   ends it early
+ *   store.get("a", {queue, callback})            runs the callback in Queue::poll
+ *   co_await store.get("a", queue)               continues there, with the Result
  *
  *
  * ERRORS

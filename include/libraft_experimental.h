@@ -39,6 +39,7 @@
 //
 //   libraft_checkpoint_store_open      keeps the older part of the log in the program's database
 //   libraft_storage_open_file_system   keeps snapshots or backups on the program's file system
+//   libraft_log_file_system_open       keeps the log there
 //   libraft_connector_open             opens connections through a proxy, a tunnel or a shared port
 //   libraft_node_accept                takes the other end of such a connection
 //   libraft_store_directory_open       keeps the keys of a store on disk
@@ -76,6 +77,8 @@
 #define LIBRAFT_FILE_READ 0
 // Creates an empty file, to write it. No file has this name yet.
 #define LIBRAFT_FILE_CREATE 1
+// Opens an existing file, to read and write it at offsets. Only for a log.
+#define LIBRAFT_FILE_UPDATE 2
 
 // Experimental: votes and keeps the log, but has no state machine. See `witness`.
 #define LIBRAFT_MEMBER_WITNESS 3
@@ -271,6 +274,119 @@ typedef struct libraft_checkpoint_callbacks {
 typedef int32_t (*libraft_connect_callback)(void *user_data, libraft_request *request,
                                             uint64_t node_id, const char *address, int *descriptor);
 
+// Opens a file, and sets `*file` to any value that identifies it. `mode` is one of
+// LIBRAFT_FILE_.... After LIBRAFT_OK, `close` follows exactly once, whatever else fails. After any
+// other result it does not.
+typedef int32_t (*libraft_file_open_callback)(void *user_data, libraft_request *request,
+                                              const char *path, int32_t mode, void **file);
+
+// Reads the next bytes into `buffer`, and sets `*count`. That may be less than `capacity`, which
+// is 1 MiB, but is 0 only at the end of the file.
+typedef int32_t (*libraft_file_read_callback)(void *user_data, libraft_request *request, void *file,
+                                              void *buffer, size_t capacity, size_t *count);
+
+// Appends at least one byte from the start of `data`, and sets `*count` to how many. `data` is all
+// that the file still lacks, at most 16 MiB.
+typedef int32_t (*libraft_file_write_callback)(void *user_data, libraft_request *request,
+                                               void *file, const void *data, size_t data_len,
+                                               size_t *count);
+
+// Syncs or closes an open file: see libraft_file_system_adaptor.
+typedef int32_t (*libraft_file_callback)(void *user_data, libraft_request *request, void *file);
+
+// Renames a closed file within its folder, and replaces `to` if that exists. It must be atomic:
+// for readers, and after a power cut, `to` is either what it was or the new file.
+typedef int32_t (*libraft_file_rename_callback)(void *user_data, libraft_request *request,
+                                                const char *from, const char *to);
+
+// Calls libraft_names_add for each name directly in `folder`, in any order, except `.` and `..`.
+// A name is given without its folder, and that of a folder ends with `/`. Fail rather than leave
+// out a name that existed throughout the call.
+typedef int32_t (*libraft_folder_list_callback)(void *user_data, libraft_request *request,
+                                                const char *folder, libraft_names *names);
+
+// Acts on the file or the folder at `path`: see libraft_file_system_adaptor.
+typedef int32_t (*libraft_path_callback)(void *user_data, libraft_request *request,
+                                         const char *path);
+
+// Reads bytes from `offset` on into `buffer`, and sets `*count`. That may be less than `capacity`,
+// but is 0 only at or beyond the end of the file.
+typedef int32_t (*libraft_file_read_at_callback)(void *user_data, libraft_request *request,
+                                                 void *file, void *buffer, size_t capacity,
+                                                 uint64_t offset, size_t *count);
+
+// Writes all of `data` at `offset`, which is not beyond the end of the file.
+typedef int32_t (*libraft_file_write_at_callback)(void *user_data, libraft_request *request,
+                                                  void *file, const void *data, size_t data_len,
+                                                  uint64_t offset);
+
+// Sets `*size_bytes` to the length of a file.
+typedef int32_t (*libraft_file_size_callback)(void *user_data, libraft_request *request, void *file,
+                                              uint64_t *size_bytes);
+
+// Cuts a file to this length, which is at most its own.
+typedef int32_t (*libraft_file_truncate_callback)(void *user_data, libraft_request *request,
+                                                  void *file, uint64_t size_bytes);
+
+// A file system that the program implements, such as HDFS, an encrypting layer or RocksDB's Env: a
+// table of callbacks. libraft_storage_open_file_system makes a storage of it, which is what the
+// rest of this comment describes. For a log, see libraft_log_file_system_open.
+//
+// To put an object, the library creates a temporary file, writes it from start to end, syncs it,
+// closes it, and renames it. To get one, it reads the file from start to end. It never seeks, nor
+// changes a file that was closed. Temporary names have a random number, so nodes can share a
+// folder without locks or exclusive creation. They end in `.new`. A crash may leave such files,
+// which can be deleted while the storage is not in use.
+//
+// Paths begin with the storage's root, have `/` between their parts, and are valid until the
+// callback returns. Once a callback has returned, all later ones must see its effect, on every
+// node that shares the folder.
+//
+// Threads and results are as for libraft_storage_callbacks, whose time limit is for all callbacks
+// of one put or get together. Callbacks overlap, also for one path. A file is opened, used and
+// closed on one thread.
+//
+// LIBRAFT_ERR_NOT_FOUND must mean that the path or its folder does not exist, and never that it
+// cannot be reached: the library acts on what is missing. It does not know the free space, so
+// return LIBRAFT_ERR_NO_SPACE, after which it removes expendable objects.
+typedef struct libraft_file_system_adaptor {
+  size_t struct_size;
+  void *user_data;
+  // Runs after the last callback, when all files are closed.
+  libraft_destroy_callback destroy;
+  // Required.
+  libraft_file_open_callback open;
+  // Required for a storage.
+  libraft_file_read_callback read;
+  // Required for a storage.
+  libraft_file_write_callback write;
+  // Required. Makes the content and the length of a written file survive a power cut. In a
+  // storage only `close` follows, so that may do it instead.
+  libraft_file_callback sync;
+  // Required. Releases a file, also if it fails. An error fails the put or the get.
+  libraft_file_callback close;
+  // Required.
+  libraft_file_rename_callback rename;
+  // Required.
+  libraft_folder_list_callback list;
+  // Required. If there is no such file, it may succeed or return LIBRAFT_ERR_NOT_FOUND.
+  libraft_path_callback delete_file;
+  // Creates a folder, and succeeds if it exists. If its parent is missing, it may create that
+  // too, or return LIBRAFT_ERR_NOT_FOUND. NULL if `open` needs no folders.
+  libraft_path_callback create_folder;
+  // Makes the names directly in a folder survive a power cut: those that were created, renamed
+  // or deleted. NULL only if such changes are durable when their callbacks return.
+  libraft_path_callback sync_folder;
+  // Deletes a folder only if it is empty: another node may just have put a file there. Errors
+  // are ignored. If NULL, removed backups leave empty folders.
+  libraft_path_callback delete_folder;
+  // Required for a log, as are those after it.
+  libraft_file_read_at_callback read_at;
+  libraft_file_write_at_callback write_at;
+  libraft_file_size_callback size;
+  libraft_file_truncate_callback truncate;
+} libraft_file_system_adaptor;
+
 // What a caller has proposed to a state machine that evaluates.
 typedef struct libraft_batch_request {
   size_t struct_size;
@@ -342,94 +458,6 @@ typedef struct libraft_stopped_node {
   const struct libraft_stopped_group *const *groups;
   size_t groups_count;
 } libraft_stopped_node;
-
-// Opens a file, and sets `*file` to any value that identifies it. `mode` is one of
-// LIBRAFT_FILE_.... After LIBRAFT_OK, `close` follows exactly once, whatever else fails. After any
-// other result it does not.
-typedef int32_t (*libraft_file_open_callback)(void *user_data, libraft_request *request,
-                                              const char *path, int32_t mode, void **file);
-
-// Reads the next bytes into `buffer`, and sets `*count`. That may be less than `capacity`, which
-// is 1 MiB, but is 0 only at the end of the file.
-typedef int32_t (*libraft_file_read_callback)(void *user_data, libraft_request *request, void *file,
-                                              void *buffer, size_t capacity, size_t *count);
-
-// Appends at least one byte from the start of `data`, and sets `*count` to how many. `data` is all
-// that the file still lacks, at most 16 MiB.
-typedef int32_t (*libraft_file_write_callback)(void *user_data, libraft_request *request,
-                                               void *file, const void *data, size_t data_len,
-                                               size_t *count);
-
-// Syncs or closes an open file: see libraft_file_system_adaptor.
-typedef int32_t (*libraft_file_callback)(void *user_data, libraft_request *request, void *file);
-
-// Renames a closed file within its folder, and replaces `to` if that exists. It must be atomic:
-// for readers, and after a power cut, `to` is either what it was or the new file.
-typedef int32_t (*libraft_file_rename_callback)(void *user_data, libraft_request *request,
-                                                const char *from, const char *to);
-
-// Calls libraft_names_add for each name directly in `folder`, in any order, except `.` and `..`.
-// A name is given without its folder, and that of a folder ends with `/`. Fail rather than leave
-// out a name that existed throughout the call.
-typedef int32_t (*libraft_folder_list_callback)(void *user_data, libraft_request *request,
-                                                const char *folder, libraft_names *names);
-
-// Acts on the file or the folder at `path`: see libraft_file_system_adaptor.
-typedef int32_t (*libraft_path_callback)(void *user_data, libraft_request *request,
-                                         const char *path);
-
-// A file system that the program implements, such as HDFS, an encrypting layer or RocksDB's Env: a
-// table of callbacks. libraft_storage_open_file_system makes a storage of it.
-//
-// To put an object, the library creates a temporary file, writes it from start to end, syncs it,
-// closes it, and renames it. To get one, it reads the file from start to end. It never seeks, nor
-// changes a file that was closed. Temporary names have a random number, so nodes can share a
-// folder without locks or exclusive creation. They end in `.new`. A crash may leave such files,
-// which can be deleted while the storage is not in use.
-//
-// Paths begin with the storage's root, have `/` between their parts, and are valid until the
-// callback returns. Once a callback has returned, all later ones must see its effect, on every
-// node that shares the folder.
-//
-// Threads and results are as for libraft_storage_callbacks, whose time limit is for all callbacks
-// of one put or get together. Callbacks overlap, also for one path. A file is opened, used and
-// closed on one thread.
-//
-// LIBRAFT_ERR_NOT_FOUND must mean that the path or its folder does not exist, and never that it
-// cannot be reached: the library acts on what is missing. It does not know the free space, so
-// return LIBRAFT_ERR_NO_SPACE, after which it removes expendable objects.
-typedef struct libraft_file_system_adaptor {
-  size_t struct_size;
-  void *user_data;
-  // Runs after the last callback, when all files are closed.
-  libraft_destroy_callback destroy;
-  // Required.
-  libraft_file_open_callback open;
-  // Required.
-  libraft_file_read_callback read;
-  // Required.
-  libraft_file_write_callback write;
-  // Required. Makes the content and the length of a written file survive a power cut. Only
-  // `close` follows, so that may do it instead.
-  libraft_file_callback sync;
-  // Required. Releases a file, also if it fails. An error fails the put or the get.
-  libraft_file_callback close;
-  // Required.
-  libraft_file_rename_callback rename;
-  // Required.
-  libraft_folder_list_callback list;
-  // Required. If there is no such file, it may succeed or return LIBRAFT_ERR_NOT_FOUND.
-  libraft_path_callback delete_file;
-  // Creates a folder, and succeeds if it exists. If its parent is missing, it may create that
-  // too, or return LIBRAFT_ERR_NOT_FOUND. NULL if `open` needs no folders.
-  libraft_path_callback create_folder;
-  // Makes the names directly in a folder survive a power cut: those that were created, renamed
-  // or deleted. NULL only if such changes are durable when their callbacks return.
-  libraft_path_callback sync_folder;
-  // Deletes a folder only if it is empty: another node may just have put a file there. Errors
-  // are ignored. If NULL, removed backups leave empty folders.
-  libraft_path_callback delete_folder;
-} libraft_file_system_adaptor;
 
 // Turns the requests of a batch into results and one effect, on the leader alone. Give each its
 // result with libraft_results_set or libraft_results_refuse, and then call
@@ -564,7 +592,8 @@ int32_t libraft_checkpoint_store_open(const struct libraft_checkpoint_callbacks 
 // Creates a connector, which opens a node's connections to other nodes: for example through a
 // proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
 // them. See libraft_node_accept for the other end, and `docs/guides/connections.md`. Pass it in
-// `extensions` of libraft_node_options, together with `credentials`.
+// `extensions` of libraft_node_options, together with `credentials`. If its `listen_address` is
+// "none", the node does not listen, and needs an `advertised_address`.
 LIBRAFT_NODISCARD
 int32_t libraft_connector_open(libraft_connect_callback callback, void *user_data,
                                libraft_destroy_callback destroy, libraft_extension **connector,
@@ -576,6 +605,25 @@ void libraft_extension_free(libraft_extension *extension);
 // Like libraft_request_wake_at, outside the callbacks. Both set the same time.
 LIBRAFT_NODISCARD
 int32_t libraft_group_wake_at(libraft_group *group, uint64_t time_ms, libraft_error **error);
+
+// Creates the option `log_file_system`: a node keeps its log in the folder `root` of the program's
+// file system. Pass it in `extensions` of libraft_node_options, together with a checkpoint store,
+// and also to the functions for stopped nodes. The folder must exist, durably, when the node
+// opens. This function calls no callback but `destroy`, if it fails.
+//
+// THE LOG HOLDS THE NODE'S VOTES, so the adaptor must keep the promises of
+// `docs/guides/log-file-system.md`. The log creates a file with `open` and `close`, and then opens
+// it with LIBRAFT_FILE_UPDATE. It calls `sync` any number of times, and neither `read` nor
+// `write`. It renames and deletes open files, and may open a path twice.
+//
+// Callbacks run on any thread of the node, without a time limit. They overlap, but not those for
+// one open file. A failed `write_at` or `sync` of the journal takes the node out of service until
+// it restarts. In a new file, LIBRAFT_ERR_NO_SPACE only makes it refuse proposals until there is
+// space again.
+LIBRAFT_NODISCARD
+int32_t libraft_log_file_system_open(const struct libraft_file_system_adaptor *adaptor,
+                                     const char *root, libraft_extension **file_system,
+                                     libraft_error **error);
 
 // Sets the key that the callback `first` has found, and its value. If this function fails, or is
 // called twice, `first` fails too.

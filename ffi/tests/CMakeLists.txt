@@ -116,7 +116,7 @@ foreach(source IN LISTS sources)
   list(APPEND programs c-${name})
 endforeach()
 set_tests_properties(c-signals PROPERTIES LABELS process)
-foreach(name calls queue events machine evaluation close records storage file_system store)
+foreach(name calls queue event_loop events machine evaluation close records storage file_system store)
   set_property(TEST c-${name} APPEND PROPERTY LABELS threads)
 endforeach()
 

@@ -163,12 +163,12 @@ static void a_node_that_waits_to_be_added_is_not_ready_and_its_calls_name_the_pr
 }
 
 #ifdef LIBRAFT_ERR_TERM_MISMATCH
-static void only_a_single_proposal_takes_a_key_or_a_term(void) {
+static void only_proposals_take_a_term(void) {
   world w = open_world();
   const size_t offsets[] = {0, 1};
   libraft_call_options how = {.struct_size = sizeof how, .expected_term = 77};
   EXPECT(LIBRAFT_ERR_TERM_MISMATCH, libraft_group_propose(w.group, "a", 1, &how, NULL, &failure));
-  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT,
+  EXPECT(LIBRAFT_ERR_TERM_MISMATCH,
          libraft_group_propose_batch(w.group, "a", offsets, 1, &how, NULL, &failure));
   /* A program that was compiled before these fields has other bytes there. */
   how.struct_size = offsetof(libraft_call_options, idempotency_key);
@@ -179,7 +179,7 @@ static void only_a_single_proposal_takes_a_key_or_a_term(void) {
 
 int main(void) {
 #ifdef LIBRAFT_ERR_TERM_MISMATCH
-  RUN(only_a_single_proposal_takes_a_key_or_a_term);
+  RUN(only_proposals_take_a_term);
 #endif
   RUN(a_node_that_waits_to_be_added_is_not_ready_and_its_calls_name_the_problem);
   RUN(an_on_disk_state_machine_that_reports_no_index_is_refused);

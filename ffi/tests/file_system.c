@@ -253,9 +253,18 @@ static void a_table_that_is_refused_is_destroyed_once(void) {
   CHECK_EQ(gate_passed(&destroyed), before + 4);
 }
 
+/* `make demo-encrypted` runs a log. */
+static void a_log_needs_offsets(void) {
+  libraft_extension *log = NULL;
+  uint64_t before = gate_passed(&destroyed);
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_log_file_system_open(&posix, ".", &log, &failure));
+  CHECK_EQ(gate_passed(&destroyed), before + 1);
+}
+
 int main(void) {
   RUN(snapshots_and_backups_are_restored_through_short_reads_and_writes);
   RUN(a_callback_that_fails_or_lies_fails_only_its_call);
   RUN(a_table_that_is_refused_is_destroyed_once);
+  RUN(a_log_needs_offsets);
   return 0;
 }

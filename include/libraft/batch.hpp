@@ -3,6 +3,7 @@
 #define LIBRAFT_BATCH_HPP
 
 #include <cstddef>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,16 @@ LIBRAFT_NAMESPACE_BEGIN
 /// can be proposed again, or cleared and refilled without allocating.
 class Batch {
  public:
+  Batch() = default;
+  /// Copies the entries of a range, such as a std::span of strings.
+  template <std::ranges::input_range Entries>
+    requires std::convertible_to<std::ranges::range_reference_t<Entries>, bytes_view>
+  Batch(Entries &&entries) {
+    for (auto &&entry : entries) {
+      add(entry);
+    }
+  }
+
   /// Copies an entry to the end of the batch.
   void add(bytes_view entry) {
     if (entry.data() == nullptr && !entry.empty()) {

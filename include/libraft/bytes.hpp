@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -14,7 +15,7 @@
 LIBRAFT_NAMESPACE_BEGIN
 
 /// A non-owning pointer to bytes, with their length. Constructed from a C string, a std::string, or
-/// any contiguous container of bytes (std::vector<std::uint8_t>, std::array...).
+/// any contiguous container of bytes (std::span, std::vector<std::uint8_t>, std::array...).
 ///
 /// The function that provides a view documents how long it is valid. Bytes passed to the library
 /// are copied before the function returns.
@@ -54,6 +55,8 @@ class bytes_view {
 
   /// The same bytes, as a string view.
   std::string_view text() const noexcept { return {reinterpret_cast<const char *>(data_), size_}; }
+  /// The same bytes, as a span.
+  std::span<const std::byte> span() const noexcept { return std::as_bytes(std::span(data_, size_)); }
   /// A copy.
   std::string string() const { return std::string(text()); }
 

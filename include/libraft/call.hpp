@@ -2,7 +2,9 @@
 #ifndef LIBRAFT_CALL_HPP
 #define LIBRAFT_CALL_HPP
 
+#include <atomic>
 #include <chrono>
+#include <coroutine>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,14 +13,9 @@
 
 #include "callback.hpp"
 #include "completion.hpp"
+#include "queue.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
-
-/// A time to wait. Every std::chrono::duration converts to it without overflow.
-using Timeout = std::chrono::duration<double, std::milli>;
-
-/// A timeout without limit.
-inline constexpr Timeout wait_forever = Timeout::max();
 
 /// The options of a proposal, from a member or a client: see libraft_call_options.
 struct ProposeOptions {
@@ -32,14 +29,6 @@ struct ProposeOptions {
 };
 
 namespace detail {
-
-inline std::uint64_t wait_ms(Timeout time) noexcept {
-  using Whole = std::chrono::milliseconds;
-  if (time >= Whole::max()) {
-    return LIBRAFT_WAIT_FOREVER;
-  }
-  return time.count() > 0 ? milliseconds(std::chrono::ceil<Whole>(time)) : 0;
-}
 
 inline libraft_call_options call_options(const std::optional<Timeout> &timeout) noexcept {
   auto raw = sized<libraft_call_options>();
@@ -109,13 +98,52 @@ struct ContinuationOf final : Continuation<T> {
   Callback callback;
 };
 
+/// Resumes a coroutine when a call completes, unless the coroutine was destroyed before.
+class Resumption {
+ public:
+  Resumption() = default;
+  Resumption(Resumption &&) = default;
+  ~Resumption() {
+    if (slot_) {
+      slot_->store(nullptr);
+    }
+  }
+
+  /// After success, another thread may have resumed the coroutine and destroyed this object.
+  Result<void> request(libraft_call *call, libraft_queue *queue, std::coroutine_handle<> waiting) {
+    slot_ = std::make_shared<std::atomic<void *>>(waiting.address());
+    auto shared = std::make_unique<Slot>(slot_);
+    auto options = sized<libraft_call_options>();
+    options.queue = queue;
+    options.user_data = shared.get();
+    options.abandon = destroy<Slot>;
+    options.callback = [](void *self, const libraft_completion *const *, std::size_t) {
+      const std::unique_ptr<Slot> slot(static_cast<Slot *>(self));
+      if (void *address = (*slot)->exchange(nullptr)) {
+        call_back(std::coroutine_handle<>::from_address(address));
+      }
+    };
+    Result<void> requested = checked(libraft_call_notify, call, &options);
+    if (requested) {
+      (void)shared.release();  // the callback frees it, or has done so already
+    }
+    return requested;
+  }
+
+ private:
+  using Slot = std::shared_ptr<std::atomic<void *>>;
+  Slot slot_;
+};
+
 }  // namespace detail
 
-/// The last argument of every call: nothing, a timeout, a callback, or `{timeout, callback}`.
+/// The last argument of every call: any of a timeout, a queue and a callback, in this order, as in
+/// `500ms` or `{queue, callback}`.
 ///
 /// The call ends at its timeout, retries included. Unless a comment names another default, that is
 /// the group's `proposal_timeout`. If the call is accepted, the callback gets its Result<T> exactly
-/// once: usually on a completion thread of the node, and possibly before the call returns.
+/// once: in Queue::poll, or else usually on a completion thread of the node, and possibly before
+/// the call returns.
 template <typename T>
 class How {
  public:
@@ -128,12 +156,23 @@ class How {
   template <typename Callback>
   How(std::optional<Timeout> timeout, Callback callback)
       : timeout_(timeout), then_(new detail::ContinuationOf<T, Callback>(std::move(callback))) {}
+  How(Queue &queue) noexcept : How(std::nullopt, queue) {}
+  How(std::optional<Timeout> timeout, Queue &queue) noexcept
+      : timeout_(timeout), queue_(detail::handle_of(&queue)) {}
+  template <typename Callback>
+  How(Queue &queue, Callback callback) : How(std::nullopt, queue, std::move(callback)) {}
+  template <typename Callback>
+  How(std::optional<Timeout> timeout, Queue &queue, Callback callback)
+      : How(timeout, std::move(callback)) {
+    queue_ = detail::handle_of(&queue);
+  }
 
  private:
   template <typename>
   friend class Call;
 
   std::optional<Timeout> timeout_;
+  libraft_queue *queue_ = nullptr;
   std::unique_ptr<detail::Continuation<T>> then_;
 };
 
@@ -163,6 +202,30 @@ class [[nodiscard]] Call : public detail::Handle<libraft_call, libraft_call_free
   /// Short for `get().value()`.
   T value() { return get().value(); }
 
+  /// `co_await call` gives what `get` would. The coroutine continues in Queue::poll if the call was
+  /// given a queue. Otherwise it may continue on a thread of the library, which all such coroutines
+  /// share. Either way it then is a callback, where waiting fails with Code::would_deadlock.
+  auto operator co_await() noexcept {
+    struct Awaiter {
+      bool await_ready() const {
+        return !call.accepted_ || !call.read_ || (!call.queue_ && call.wait_for({}));
+      }
+      bool await_suspend(std::coroutine_handle<> waiting) {
+        const Result<void> requested = resumption.request(call.handle(), call.queue_, waiting);
+        if (!requested) {
+          call.accepted_ = Error(requested.error().code(), requested.error().message(),
+                                 Outcome::unknown);  // the call continues
+        }
+        return requested.has_value();
+      }
+      Result<T> await_resume() { return call.get(); }
+
+      Call &call;
+      detail::Resumption resumption;
+    };
+    return Awaiter{*this, {}};
+  }
+
   /// Waits for up to `time`, but not in a callback. Returns whether the call has completed.
   bool wait_for(Timeout time) const { return !accepted_ || poll(time).value_or(false); }
 
@@ -177,12 +240,14 @@ class [[nodiscard]] Call : public detail::Handle<libraft_call, libraft_call_free
   template <typename Function, typename... Arguments>
   Call(How<T> &how, detail::Reader<T> read, std::size_t count, Function function,
        Arguments... arguments)
-      : read_(read), count_(count) {
+      : read_(read), count_(count), queue_(how.queue_) {
     libraft_call_options options = detail::call_options(how.timeout_);
     if (how.then_) {
       how.then_->read = std::exchange(read_, nullptr);
       options.callback = detail::Continuation<T>::complete;
       options.user_data = how.then_.get();
+      options.queue = queue_;
+      options.abandon = detail::destroy<detail::Continuation<T>>;
     }
     libraft_call *call = nullptr;
     accepted_ = detail::checked(function, arguments..., &options, &call);
@@ -200,6 +265,7 @@ class [[nodiscard]] Call : public detail::Handle<libraft_call, libraft_call_free
   Result<void> accepted_;
   detail::Reader<T> read_;
   std::size_t count_;
+  libraft_queue *queue_;
 };
 
 namespace detail {

@@ -88,7 +88,7 @@ class Client : public detail::Handle<libraft_client, libraft_client_free> {
 
   /// Like Group::change_membership, for any group, also a store or the catalog. It needs the role
   /// `admin`. So a new node can add itself.
-  Call<void> change_membership(std::uint64_t group_id, const std::vector<Change> &changes,
+  Call<void> change_membership(std::uint64_t group_id, List<Change> changes,
                                How<void> how = {}) {
     const auto raw = detail::to_c(changes);
     return detail::call(how, libraft_client_change_membership, handle(), group_id, raw.data(),

@@ -3,8 +3,10 @@
 #define LIBRAFT_CONVERT_HPP
 
 #include <chrono>
+#include <initializer_list>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <tuple>
 #include <type_traits>
@@ -19,6 +21,15 @@ LIBRAFT_NAMESPACE_BEGIN
 struct LeaseId {
   constexpr LeaseId(std::uint64_t number = 0) noexcept : id(number) {}
   std::uint64_t id;
+};
+
+/// An argument that borrows values: from a std::span, a std::vector, an array, or braces.
+template <typename T>
+struct List : std::span<const T> {
+  List() noexcept = default;
+  List(std::initializer_list<T> values) noexcept : std::span<const T>(values) {}
+  template <std::convertible_to<std::span<const T>> Values>
+  List(Values &&values) noexcept : std::span<const T>(std::forward<Values>(values)) {}
 };
 
 namespace detail {
@@ -119,11 +130,11 @@ void lend(const std::optional<T> &values, const Raw *&raw, std::size_t &count) n
   }
 }
 
-template <typename T>
-auto to_c(const std::vector<T> &values) {
+template <typename Values>
+auto to_c(const Values &values) {
   std::vector<decltype(values.front().to_c())> raw;
   raw.reserve(values.size());
-  for (const T &value : values) {
+  for (const auto &value : values) {
     raw.push_back(value.to_c());
   }
   return raw;

@@ -17,7 +17,7 @@ namespace experimental {
 
 class EvaluateRequest;
 
-/// Turns on `evaluate` for a `Machine`: StateMachine, ConcurrentStateMachine or OnDiskStateMachine.
+/// Turns on `evaluate` for a `Machine`, which is StateMachine or another kind.
 /// A proposal is then a request, and `apply` gets effects: see EFFECTS in libraft_experimental.h.
 ///
 ///     class Tokens : public libraft::experimental::Evaluating<libraft::StateMachine> { ... };

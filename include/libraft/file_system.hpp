@@ -1,13 +1,19 @@
-// EXPERIMENTAL. File-system adaptors: snapshots and backups on a file system of the program.
+// EXPERIMENTAL. File-system adaptors: snapshots, backups and the log on the program's file system.
 #ifndef LIBRAFT_FILE_SYSTEM_HPP
 #define LIBRAFT_FILE_SYSTEM_HPP
 
 #include <libraft_experimental.h>
 
-#include "storage.hpp"
+#include "options.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
+namespace detail {
+struct FileSystemCallbacks;
+}
+
 namespace experimental {
+
+class RandomAccessFile;
 
 /// What a file is opened for.
 enum class FileMode : std::int32_t {
@@ -15,6 +21,8 @@ enum class FileMode : std::int32_t {
   read = LIBRAFT_FILE_READ,
   /// To write a new, empty file. No file has this name yet.
   create = LIBRAFT_FILE_CREATE,
+  /// To read and write an existing file at offsets. Only for a log.
+  update = LIBRAFT_FILE_UPDATE,
 };
 
 /// An open file of a FileSystemAdaptor. One for reading overrides `read`, and one for writing
@@ -33,8 +41,8 @@ class FileAdaptor : public detail::Interface {
     return Error(Code::unsupported, "the file does not override write");
   }
 
-  /// Makes the content and the length survive a power cut. Only `close` follows, so that may do it
-  /// instead.
+  /// Makes the content and the length survive a power cut. In a storage only `close` follows, so
+  /// that may do it instead.
   virtual Result<void> sync() {
     return Error(Code::unsupported, "the file does not override sync");
   }
@@ -42,11 +50,53 @@ class FileAdaptor : public detail::Interface {
   /// Called exactly once, whatever else has failed. An error fails the put or the get. The file is
   /// then destroyed in any case.
   virtual Result<void> close() { return {}; }
+
+ private:
+  friend struct detail::FileSystemCallbacks;
+
+  // A program may lack dynamic_cast.
+  virtual RandomAccessFile *with_offsets() noexcept { return nullptr; }
+};
+
+/// A file with offsets, as the log needs it. It serves a storage too. The calls of a log come from
+/// any thread, one at a time.
+class RandomAccessFile : public FileAdaptor {
+ public:
+  /// Reads bytes from `offset` on, and returns their count. That may be less than `buffer` holds,
+  /// but is 0 only at or beyond the end of the file.
+  virtual Result<std::size_t> read_at(std::span<std::byte> buffer, std::uint64_t offset) = 0;
+
+  /// Writes all of `data` at `offset`, which is not beyond the end of the file.
+  virtual Result<void> write_at(bytes_view data, std::uint64_t offset) = 0;
+
+  /// The length of the file in bytes.
+  virtual Result<std::uint64_t> size() = 0;
+
+  /// Cuts the file to this length, which is at most its own.
+  virtual Result<void> truncate(std::uint64_t size_bytes) = 0;
+
+  Result<void> sync() override = 0;
+
+  Result<std::size_t> read(void *buffer, std::size_t capacity) override {
+    Result<std::size_t> count = read_at({static_cast<std::byte *>(buffer), capacity}, position_);
+    position_ += count ? *count : 0;
+    return count;
+  }
+
+  Result<std::size_t> write(bytes_view data) override {
+    const Result<void> written = write_at(data, std::exchange(position_, position_ + data.size()));
+    return written ? Result<std::size_t>(data.size()) : written.error();
+  }
+
+ private:
+  RandomAccessFile *with_offsets() noexcept final { return this; }
+
+  std::uint64_t position_ = 0;
 };
 
 /// A file system of the program's own, such as HDFS, an encrypting layer or RocksDB's Env. Derive
-/// from it, and pass it to open_file_system_storage. libraft_file_system_adaptor in
-/// libraft_experimental.h says how the library uses it, and what it relies on.
+/// from it, and pass it to open_file_system_storage or log_file_system. libraft_experimental.h
+/// says how the library uses it, and what it relies on.
 ///
 /// Threads: as for Storage, and Storage::call_cancelled works here too.
 ///
@@ -105,7 +155,8 @@ struct FileSystemCallbacks {
     });
   }
 
-  static Result<void> set_count(const Result<std::size_t> &result, std::size_t *count) {
+  template <typename Count>
+  static Result<void> set_count(const Result<Count> &result, Count *count) {
     if (!result) {
       return result.error();
     }
@@ -150,6 +201,46 @@ struct FileSystemCallbacks {
     return answer_storage(request,
                           [&] { return add_names(object_of<Adaptor>(self).list(folder), names); });
   }
+
+  template <typename Body>
+  static std::int32_t at_offsets(libraft_request *request, void *file, Body body) noexcept {
+    return answer_storage(request, [&]() -> Result<void> {
+      experimental::RandomAccessFile *known = static_cast<File *>(file)->with_offsets();
+      return known ? body(*known) : Error(Code::unsupported, "a log needs a RandomAccessFile");
+    });
+  }
+
+  static libraft_file_system_adaptor table(std::shared_ptr<Adaptor> adaptor) {
+    auto raw = table_of<libraft_file_system_adaptor>(std::move(adaptor));
+    raw.open = open;
+    raw.read = read;
+    raw.write = write;
+    raw.sync = sync;
+    raw.close = close;
+    raw.rename = rename;
+    raw.list = list;
+    raw.delete_file = on_path<&Adaptor::delete_file>;
+    raw.create_folder = on_path<&Adaptor::create_folder>;
+    raw.sync_folder = on_path<&Adaptor::sync_folder>;
+    raw.delete_folder = on_path<&Adaptor::delete_folder>;
+    raw.read_at = [](void *, libraft_request *request, void *file, void *buffer,
+                     std::size_t capacity, std::uint64_t offset, std::size_t *count) {
+      return at_offsets(request, file, [&](auto &it) {
+        return set_count(it.read_at({static_cast<std::byte *>(buffer), capacity}, offset), count);
+      });
+    };
+    raw.write_at = [](void *, libraft_request *request, void *file, const void *data,
+                      std::size_t size, std::uint64_t offset) {
+      return at_offsets(request, file, [&](auto &it) { return it.write_at({data, size}, offset); });
+    };
+    raw.size = [](void *, libraft_request *request, void *file, std::uint64_t *size_bytes) {
+      return at_offsets(request, file, [&](auto &it) { return set_count(it.size(), size_bytes); });
+    };
+    raw.truncate = [](void *, libraft_request *request, void *file, std::uint64_t size_bytes) {
+      return at_offsets(request, file, [&](auto &it) { return it.truncate(size_bytes); });
+    };
+    return raw;
+  }
 };
 
 }  // namespace detail
@@ -164,20 +255,22 @@ inline Result<SharedStorage> open_file_system_storage(std::shared_ptr<FileSystem
   if (!adaptor) {
     return detail::null_error("file-system adaptor");
   }
-  using Callbacks = detail::FileSystemCallbacks;
-  auto table = detail::table_of<libraft_file_system_adaptor>(std::move(adaptor));
-  table.open = Callbacks::open;
-  table.read = Callbacks::read;
-  table.write = Callbacks::write;
-  table.sync = Callbacks::sync;
-  table.close = Callbacks::close;
-  table.rename = Callbacks::rename;
-  table.list = Callbacks::list;
-  table.delete_file = Callbacks::on_path<&FileSystemAdaptor::delete_file>;
-  table.create_folder = Callbacks::on_path<&FileSystemAdaptor::create_folder>;
-  table.sync_folder = Callbacks::on_path<&FileSystemAdaptor::sync_folder>;
-  table.delete_folder = Callbacks::on_path<&FileSystemAdaptor::delete_folder>;
+  const auto table = detail::FileSystemCallbacks::table(std::move(adaptor));
   return detail::fetched<SharedStorage>(libraft_storage_open_file_system, &table, root.c_str());
+}
+
+/// Keeps a node's log in the folder `root` of a file system whose files are RandomAccessFiles. Pass
+/// it in NodeOptions::extensions, together with a CheckpointStore. The folder must exist, durably,
+/// when the node opens. The adaptor must keep the promises of docs/guides/log-file-system.md.
+inline Result<Extension> log_file_system(std::shared_ptr<FileSystemAdaptor> adaptor,
+                                         const std::string &root) {
+  if (!adaptor) {
+    return detail::null_error("file-system adaptor");
+  }
+  const auto table = detail::FileSystemCallbacks::table(std::move(adaptor));
+  const auto made =
+      detail::fetched<libraft_extension *>(libraft_log_file_system_open, &table, root.c_str());
+  return made ? Result<Extension>(Extension(*made, libraft_extension_free)) : made.error();
 }
 
 }  // namespace experimental

@@ -21,6 +21,8 @@ struct Delivery {
   bool is_quick = false;
   /// By default the group's `proposal_timeout`.
   std::optional<Timeout> timeout{};
+  /// Its poll runs the callback.
+  Queue *queue = nullptr;
 };
 
 inline constexpr Delivery quick{true};
@@ -66,8 +68,16 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   /// result.
   Call<std::vector<Result<Applied>>> propose_batch(const Batch &batch,
                                                    How<std::vector<Result<Applied>>> how = {}) {
-    return {how,      entries_of,   batch.size(),    libraft_group_propose_batch,
-            handle(), batch.data(), batch.offsets(), batch.size()};
+    return propose_batch(batch, ProposeOptions(), std::move(how));
+  }
+
+  /// The same with an expected term, which holds for each entry. A batch takes no idempotency key.
+  Call<std::vector<Result<Applied>>> propose_batch(const Batch &batch,
+                                                   const ProposeOptions &options,
+                                                   How<std::vector<Result<Applied>>> how = {}) {
+    return {how, entries_of, batch.size(),
+            detail::proposing(options, libraft_group_propose_batch, handle(), batch.data(),
+                              batch.offsets(), batch.size())};
   }
 
   /// The cheapest form: `callback` gets all Completions at once.
@@ -123,10 +133,10 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   /// the change. A node that is added must run the group, started without `initial_members`.
   ///
   /// The leader waits until the new voters have caught up, and a majority of the future voters
-  /// responds. By default the call times out only if that makes no progress for `proposal_timeout`.
-  /// It also fails with Code::membership_invalid, Code::unreachable or Code::not_leader.
-  Call<std::uint64_t> change_membership(const std::vector<Change> &changes,
-                                        How<std::uint64_t> how = {}) {
+  /// responds. To add a voter with a large state, set a long timeout, or repeat the call after
+  /// Code::timeout: the node stays a learner, and keeps what it has received. It also fails with
+  /// Code::membership_invalid or Code::unreachable.
+  Call<std::uint64_t> change_membership(List<Change> changes, How<std::uint64_t> how = {}) {
     const auto raw = detail::to_c(changes);
     return detail::call<libraft_call_get_number>(how, libraft_group_change_membership, handle(),
                                                  raw.data(), raw.size());
@@ -171,13 +181,19 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   /// removes it. It runs on a completion thread. While it blocks, up to 1,024 events are queued,
   /// and others are dropped.
   Result<void> set_event_callback(std::function<void(const Event &)> callback) {
-    using Callback = decltype(callback);
-    const libraft_event_callback call = [](void *self, std::uint64_t, const libraft_event *event) {
-      detail::call_back([&] { (*static_cast<Callback *>(self))(Event::from_c(*event)); });
-    };
-    auto *user_data = callback ? new Callback(std::move(callback)) : nullptr;
-    return detail::checked(libraft_group_set_event_callback, handle(), user_data ? call : nullptr,
-                           user_data, detail::destroy<Callback>);
+    auto *user_data = callback ? new EventCallback(std::move(callback)) : nullptr;
+    return detail::checked(libraft_group_set_event_callback, handle(),
+                           user_data ? on_event : nullptr, user_data,
+                           detail::destroy<EventCallback>);
+  }
+
+  /// The same for a callback that Queue::poll runs.
+  Result<void> set_event_callback(Queue &queue, std::function<void(const Event &)> callback) {
+    if (!callback) {
+      return set_event_callback({});
+    }
+    return detail::checked(libraft_group_set_event_queue, handle(), queue.handle(), on_event,
+                           new EventCallback(std::move(callback)), detail::destroy<EventCallback>);
   }
 
   /// Stops the group on this node, unless it is stopped. Pending calls fail with Code::stopped. The
@@ -186,6 +202,12 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
   Call<void> stop(How<void> how = {}) { return detail::call(how, libraft_group_stop, handle()); }
 
  private:
+  using EventCallback = std::function<void(const Event &)>;
+
+  static void on_event(void *self, std::uint64_t, const libraft_event *event) noexcept {
+    detail::call_back([&] { (*static_cast<EventCallback *>(self))(Event::from_c(*event)); });
+  }
+
   static Result<std::vector<Result<Applied>>> entries_of(const detail::Finished &finished) {
     std::vector<Result<Applied>> results;
     results.reserve(finished.count);
@@ -206,7 +228,9 @@ class Group : public detail::Handle<libraft_group, libraft_group_free> {
     auto pending = std::make_unique<Callback>(std::move(callback));
     libraft_call_options options = detail::call_options(delivery.timeout);
     options.quick = delivery.is_quick;
+    options.queue = detail::handle_of(delivery.queue);
     options.user_data = pending.get();
+    options.abandon = detail::destroy<Callback>;
     options.callback = [](void *self, const libraft_completion *const *all, std::size_t count) {
       const std::unique_ptr<Callback> owned(static_cast<Callback *>(self));
       detail::call_back([&] { (*owned)(Completions(all, count)); });

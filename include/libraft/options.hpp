@@ -69,7 +69,7 @@ struct NodeOptions {
   /// The data directory, which is created if it does not exist. Each node needs its own.
   std::string directory{};
   /// The address to listen on, as `host:port` or `[ipv6]:port`. By default `127.0.0.1:0`, for which
-  /// the system chooses a free port.
+  /// the system chooses a free port. A node with a connector does not listen if this is "none".
   std::string listen_address{};
   /// The address that other nodes connect to, if it differs.
   std::string advertised_address{};

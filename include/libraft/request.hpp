@@ -2,10 +2,13 @@
 #ifndef LIBRAFT_REQUEST_HPP
 #define LIBRAFT_REQUEST_HPP
 
+#include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
 #include "callback.hpp"
+#include "streams.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
@@ -86,7 +89,10 @@ class Request {
   /// Like detail::checked, and records the first error.
   template <typename... Arguments>
   Result<void> checked(Arguments... arguments) {
-    Result<void> result = detail::checked(arguments...);
+    return recorded(detail::checked(arguments...));
+  }
+
+  Result<void> recorded(Result<void> result) {
     if (!result && so_far_) {
       so_far_ = result;
     }
@@ -97,9 +103,15 @@ class Request {
   std::int32_t answer(Body &&body) noexcept {
     return detail::answer(handle_, code, [&] {
       const Result<void> result = body();
+      if (result && !is_deferred_) {
+        (void)recorded(static_cast<Kind *>(this)->finish());
+      }
       return result ? so_far_ : result;
     });
   }
+
+  /// Runs before a request is answered with success.
+  static Result<void> finish() { return {}; }
 
  private:
   friend struct detail::MachineCallbacks;
@@ -221,13 +233,30 @@ class SnapshotWriter : public Request<SnapshotWriter, Code::save_failed> {
 
   /// Writes the next bytes of the state. It either takes all of them or fails.
   Result<void> write(bytes_view data) {
+    (void)recorded(finish());
     return checked(libraft_snapshot_writer_write, writer_, data.data(), data.size());
+  }
+
+  /// A buffered stream that writes the next bytes of the state. It needs no flush, and if it fails,
+  /// so does the request. It has the classic locale, and writes a double without loss.
+  std::ostream &stream() {
+    if (!output_) {
+      output_ = std::make_shared<detail::SnapshotOutput>(writer_);
+    }
+    return output_->stream;
+  }
+
+  /// Defers the answer. Both objects then have the same stream.
+  Later<SnapshotWriter> later() {
+    stream();
+    return Request::later();
   }
 
   /// Writes the names and contents of all files and folders below a folder, such as a checkpoint of
   /// a database. The state may have other parts before and after. Nothing in the folder may change
   /// meanwhile. Owners, permissions and times are not written, and a symbolic link is an error.
   Result<void> write_folder(const std::string &path) {
+    (void)recorded(finish());
     return checked(libraft_snapshot_writer_write_folder, writer_, path.c_str());
   }
 
@@ -242,7 +271,12 @@ class SnapshotWriter : public Request<SnapshotWriter, Code::save_failed> {
   SnapshotWriter(const SnapshotWriter &) = default;
 
  private:
+  friend Request;
+
+  Result<void> finish() { return output_ ? output_->flush() : Result<void>(); }
+
   libraft_snapshot_writer *writer_;
+  std::shared_ptr<detail::SnapshotOutput> output_;
 };
 
 /// Metadata of a snapshot, available before it is read.
@@ -268,9 +302,27 @@ class SnapshotReader : public Request<SnapshotReader, Code::restore_failed> {
 
   /// Fills the buffer unless the state ends, and returns the number of bytes.
   Result<std::size_t> read(void *buffer, std::size_t capacity) {
+    char *const bytes = static_cast<char *>(buffer);
+    const std::size_t taken = input_ ? input_->take(bytes, capacity) : 0;
+    if (taken > 0 && taken == capacity) {
+      return taken;
+    }
     std::size_t length = 0;
-    const auto done = checked(libraft_snapshot_reader_read, reader_, buffer, capacity, &length);
-    return done ? Result<std::size_t>(length) : done.error();
+    const auto done =
+        checked(libraft_snapshot_reader_read, reader_, bytes + taken, capacity - taken, &length);
+    return done ? Result<std::size_t>(taken + length) : done.error();
+  }
+  Result<std::size_t> read(std::span<std::byte> buffer) {
+    return read(buffer.data(), buffer.size());
+  }
+
+  /// A buffered stream that reads the next bytes of the state, in the classic locale. If it fails
+  /// before the end of the state, so does the request. `read_folder` cannot follow it.
+  std::istream &stream() {
+    if (!input_) {
+      input_ = std::make_shared<detail::SnapshotInput>(reader_);
+    }
+    return input_->stream;
   }
 
   /// Reads exactly `length` bytes. Fails with Code::corrupted if the state ends early.
@@ -288,12 +340,18 @@ class SnapshotReader : public Request<SnapshotReader, Code::restore_failed> {
     }
     return {};
   }
+  Result<void> read_exactly(std::span<std::byte> buffer) {
+    return read_exactly(buffer.data(), buffer.size());
+  }
 
   /// Creates a folder with everything that SnapshotWriter::write_folder wrote at this position in
   /// the state. It must be empty, or not exist yet. Everything in it is durable on return. After an
   /// error, delete what is in it before you try again. The files of an on-disk state are
   /// hard-linked where possible, and copied otherwise. Either way they are the program's.
   Result<void> read_folder(const std::string &path) {
+    if (input_) {
+      return recorded(Error(Code::invalid_argument, "`stream` reads ahead, so read a folder first"));
+    }
     return checked(libraft_snapshot_reader_read_folder, reader_, path.c_str());
   }
 
@@ -305,7 +363,12 @@ class SnapshotReader : public Request<SnapshotReader, Code::restore_failed> {
   SnapshotReader(const SnapshotReader &) = default;
 
  private:
+  friend Request;
+
+  Result<void> finish() const { return input_ ? input_->check() : Result<void>(); }
+
   libraft_snapshot_reader *reader_;
+  std::shared_ptr<detail::SnapshotInput> input_;
 };
 
 LIBRAFT_NAMESPACE_END

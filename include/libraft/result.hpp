@@ -4,6 +4,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <expected>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -33,7 +34,8 @@ inline const Error &no_error() {
 
 }  // namespace detail
 
-/// What a call returns: a value, or an Error. It has the form of C++23's std::expected.
+/// What a call returns: a value, or an Error. It has the form of std::expected, and converts to
+/// and from std::expected<T, Error>.
 ///
 ///     libraft::Node node = libraft::Node::open(options).value();  // or throws
 ///
@@ -56,6 +58,17 @@ class [[nodiscard]] Result {
                 std::negation<std::is_base_of<Error, std::decay_t<From>>>,
                 std::is_convertible<From, T>>>>
   Result(From &&from) : content_(std::in_place_index<0>, std::forward<From>(from)) {}
+  template <std::same_as<std::expected<T, Error>> Expected>
+  Result(Expected from) : Result(from ? Result(*std::move(from)) : Result(from.error())) {}
+
+  /// Convert a Result<bool> with `=`. In parentheses or braces, std::expected would test it instead.
+  template <typename Self>
+  operator std::expected<T, Error>(this Self &&self) {
+    if (!self) {
+      return std::unexpected(self.error());
+    }
+    return std::forward<Self>(self).value();
+  }
 
   bool has_value() const noexcept { return content_.index() == 0; }
   explicit operator bool() const noexcept { return has_value(); }
@@ -94,6 +107,12 @@ class [[nodiscard]] Result<void> {
  public:
   Result() noexcept = default;
   Result(Error error) noexcept : error_(std::move(error)) {}
+  template <std::same_as<std::expected<void, Error>> Expected>
+  Result(const Expected &from) : Result(from ? Result() : Result(from.error())) {}
+
+  operator std::expected<void, Error>() const {
+    return error_ ? std::unexpected(*error_) : std::expected<void, Error>();
+  }
 
   bool has_value() const noexcept { return !error_.has_value(); }
   explicit operator bool() const noexcept { return has_value(); }

@@ -5,12 +5,13 @@
 #include <memory>
 #include <utility>
 
+#include "queue.hpp"
 #include "request.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// What the three kinds have in common. Derive from StateMachine, ConcurrentStateMachine or
-/// OnDiskStateMachine.
+/// What all kinds have in common. Derive from StateMachine, ForkingStateMachine,
+/// ConcurrentStateMachine or OnDiskStateMachine.
 ///
 /// Every function of a state machine returns `{}` when it is done, or an Error; in a program with
 /// exceptions it may throw instead. A failure stops the group on this node, since continuing would
@@ -27,6 +28,11 @@ class AnyStateMachine : public detail::Interface {
   /// True if apply takes microseconds and never blocks: it is then called on an event loop, which
   /// saves two wake-ups. Asked once, when the group is started.
   virtual bool quick() const noexcept { return false; }
+
+  /// If this is not null, Queue::poll calls the functions, apart from those that may overlap with
+  /// others, and the destructor. The state machine then cannot be quick, and the thread that polls
+  /// must not wait for a call of its group. Asked once, when the group is started.
+  virtual Queue *queue() const noexcept { return nullptr; }
 
   /// Must be true if restore_snapshot answers later. Such a restore cannot be repeated, so the
   /// library verifies the whole snapshot first. Asked once, when the group is started.
@@ -87,10 +93,17 @@ class StateMachine : public AnyStateMachine {
 
  private:
   Result<void> sync(SyncRequest &) final { return {}; }
-  std::int32_t kind() const noexcept final { return LIBRAFT_MACHINE_IN_MEMORY; }
+  std::int32_t kind() const noexcept override { return LIBRAFT_MACHINE_IN_MEMORY; }
   Result<void *> prepare_any() final { return nullptr; }
   Result<void> save_any(void *, SnapshotWriter &writer) final { return save_snapshot(writer); }
   void release_any(void *) noexcept final {}
+};
+
+/// As StateMachine, but save_snapshot runs in a forked child, on a copy of the state, while entries
+/// continue to be applied. There it must take no lock, and cannot answer later: see
+/// LIBRAFT_MACHINE_FORKING in libraft.h. Not on Windows.
+class ForkingStateMachine : public StateMachine {
+  std::int32_t kind() const noexcept final { return LIBRAFT_MACHINE_FORKING; }
 };
 
 namespace detail {
@@ -212,6 +225,7 @@ struct MachineCallbacks {
     auto raw = table_of<libraft_state_machine>(machine);
     raw.kind = machine->kind();
     raw.quick = machine->quick();
+    raw.queue = handle_of(machine->queue());
     raw.restores_asynchronously = machine->restores_asynchronously();
     raw.concurrent_queries = machine->concurrent_queries();
     raw.evaluator = machine->evaluator_any();
@@ -219,7 +233,7 @@ struct MachineCallbacks {
     raw.apply = apply;
     raw.query = query;
     raw.sync = raw.kind == LIBRAFT_MACHINE_ON_DISK ? sync : nullptr;
-    if (raw.kind != LIBRAFT_MACHINE_IN_MEMORY) {
+    if (raw.kind == LIBRAFT_MACHINE_CONCURRENT || raw.kind == LIBRAFT_MACHINE_ON_DISK) {
       raw.prepare_snapshot = prepare;
       raw.release_snapshot = release;
     }

@@ -94,8 +94,7 @@ class Store : public detail::Handle<libraft_store, libraft_store_free> {
   /// This and the writes below fail with Code::too_large, Code::quota_exceeded or
   /// Code::idempotency_conflict; with Code::lease_lost if a put names a lease that has ended.
   /// Nothing has changed then.
-  Call<TxnResult> txn(const std::vector<Compare> &compares, const std::vector<Operation> &then,
-                      const std::vector<Operation> &otherwise = {},
+  Call<TxnResult> txn(List<Compare> compares, List<Operation> then, List<Operation> otherwise = {},
                       const WriteOptions &options = {}, How<TxnResult> how = {}) {
     const auto conditions = detail::to_c(compares);
     const detail::RawOperations on_success(then), on_failure(otherwise);

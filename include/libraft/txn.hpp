@@ -164,7 +164,7 @@ namespace detail {
 
 /// `raw` points into this object, and into the operations.
 struct RawOperations {
-  explicit RawOperations(const std::vector<Operation> &operations) : ranges(operations.size()) {
+  explicit RawOperations(List<Operation> operations) : ranges(operations.size()) {
     for (std::size_t at = 0; at < operations.size(); ++at) {
       raw.push_back(operations[at].to_c(ranges[at]));
     }

@@ -27,7 +27,7 @@ bench-members: $(BUILD)/bench-c $(BUILD)/bench-cpp python node java
 	$(CARGO_BUILD) -p libraft-bench
 
 # For `make demo-mixed`.
-examples: $(BUILD)/kv-c $(BUILD)/kv-cpp java
+examples: $(BUILD)/kv-c java
 	$(CARGO_BUILD) -p kv -p libraft-demo
 	javac --release 25 -cp $(TARGET)/java/classes -d $(TARGET)/java-driver $(ROOT)/examples/java/Kv.java
 	mkdir -p $(TARGET)/node-kv/node_modules
@@ -54,7 +54,6 @@ $(BUILD)/driver-cpp-noexcept: CXXFLAGS += -fno-exceptions -fno-rtti
 $(BUILD)/bench-c: $(ROOT)/tests/bench/interfaces/member.c
 $(BUILD)/bench-cpp: $(ROOT)/tests/bench/interfaces/member.cpp
 $(BUILD)/kv-c: $(ROOT)/examples/c/kv.c $(ROOT)/examples/c/server.*
-$(BUILD)/kv-cpp: $(ROOT)/examples/cpp/kv.cpp
 
 LIBRARY := $(BUILD)/libraft.a $(ROOT)/include/*.h* $(ROOT)/include/libraft/*
 # The rename keeps a link that was killed from passing as up to date.
@@ -64,7 +63,7 @@ LINK = $(if $(PROFILE:dev=),-O2) -g1 -Wall -Wextra -pedantic -Werror -Wshadow -W
 $(BUILD)/driver-c $(BUILD)/kv-c $(BUILD)/bench-c: $(LIBRARY)
 	@$(CC) -std=c23 $(CFLAGS) $(LINK)
 
-$(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept $(BUILD)/kv-cpp $(BUILD)/bench-cpp: $(LIBRARY)
+$(BUILD)/driver-cpp $(BUILD)/driver-cpp-noexcept $(BUILD)/bench-cpp: $(LIBRARY)
 	@$(CXX) -std=c++23 $(CXXFLAGS) $(LINK)
 
 $(BUILD)/libraft.a: always

@@ -29,8 +29,12 @@ add_manual_program(cpp-braft "${PROJECT_SOURCE_DIR}/examples/coming-from/braft.c
   "the counter is 1\n.*the counter is 2")
 add_manual_program(cpp-hello "${hello}/hello.cpp" "${counts_runs}")
 add_manual_program(cpp-hello-store "${hello}/store.cpp" "the counter is 1\n.*the counter is 2")
+set(guides "${PROJECT_SOURCE_DIR}/examples/cpp/guides")
+add_manual_program(cpp-epoll "${guides}/epoll.cpp" "${counts_runs}")
 
 if(LIBRAFT_TEST_LONG)
+  add_manual_program(cpp-asio "${guides}/asio.cpp" "${counts_runs}")
+
   add_test_program(cpp-memory long programs/memory.cpp)
   target_compile_options(cpp-memory PRIVATE -O2)
 

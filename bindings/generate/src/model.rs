@@ -126,7 +126,8 @@ pub enum Type {
     InitialMembers,
     Storage,
     /// Only C and C++ have it.
-    CheckpointStore,
+    /// An interface that only C, C++ and Rust can implement.
+    NativeOnly,
     /// Only C, C++ and Python have it.
     Connector,
     /// A map of options that `bindings/shared` reads by hand. Only hidden calls take one.

@@ -172,7 +172,7 @@ impl<'a> Reader<'a> {
             "AnyLease" => Type::AnyLease,
             "Vec<InitialMember>" => Type::InitialMembers,
             "Storage" | "Arc<dyn Storage>" => Type::Storage,
-            "Arc<dyn CheckpointStore>" => Type::CheckpointStore,
+            "Arc<dyn CheckpointStore>" | "LogFileSystem" => Type::NativeOnly,
             "Arc<dyn Connector>" => Type::Connector,
             "StoreOptions" | "ClusterOptions" => Type::MixedOptions,
             _ => match (inside(written, "Option"), inside(written, "Vec")) {

@@ -83,7 +83,7 @@ impl CallTarget<Vec<Result<Completion>>> for Group {
         let data = data.unwrap_or_default();
         check_offsets(data, offsets)?;
         let entries = offsets.windows(2).map(|bounds| &data[bounds[0]..bounds[1]]);
-        self.submit_batch(entries, limits.timeout, callback)
+        self.submit_batch(entries, limits.timeout, None, callback)
     }
 }
 
@@ -200,11 +200,27 @@ impl Group {
         &'a self,
         entries: impl IntoIterator<Item = E>,
     ) -> Pending<'a, Vec<Result<Completion>>> {
+        self.propose_batch_with(entries, ProposeOptions::default())
+    }
+
+    /// Like [`Group::propose_batch`], with an `expected_term`, which holds for each entry.
+    ///
+    /// **Errors**: also `InvalidArgument` for an idempotency key, which names one entry.
+    pub fn propose_batch_with<'a, E: AsRef<[u8]> + Send + 'a>(
+        &'a self,
+        entries: impl IntoIterator<Item = E>,
+        options: ProposeOptions,
+    ) -> Pending<'a, Vec<Result<Completion>>> {
         let entries: Vec<E> = entries.into_iter().collect();
         Pending::timed(move |limits, callback| {
+            if options.has_key() {
+                let message = "a batch takes no idempotency key: propose its entries one by one";
+                return Err(Error::rejected(Code::InvalidArgument, message));
+            }
             // `as_ref` is the program's code, so it runs once and outside the lock of the inbox.
             let entries: Vec<&[u8]> = entries.iter().map(E::as_ref).collect();
-            self.submit_batch(entries.iter().copied(), limits.timeout, callback)
+            let term = options.expected_term;
+            self.submit_batch(entries.iter().copied(), limits.timeout, term, callback)
         })
         .completing_on(self.timers())
     }
@@ -617,6 +633,7 @@ impl Group {
         &self,
         entries: impl ExactSizeIterator<Item = &'a [u8]> + Clone,
         timeout: Option<Duration>,
+        expected_term: Option<Term>,
         callback: Callback<Vec<Result<Completion>>>,
     ) -> Result<()> {
         let count = entries.len();
@@ -635,7 +652,7 @@ impl Group {
         let accepted = self.node.inbox().propose(
             self.handle.key,
             self.ticks(timeout),
-            None,
+            expected_term,
             None,
             entries,
             calls,

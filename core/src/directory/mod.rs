@@ -11,6 +11,8 @@
 //! unless the program chose another location, such as another disk. Each then has its own lock, so
 //! that two nodes never share one.
 //!
+//! A log on the program's file system has no lock. The file `log-file-system` then names its root.
+//!
 //! Both hold a copy of the identity. A missing copy means that a disk is not mounted or a folder
 //! was lost. The node must not start then: with an empty log it would forget its votes. Losing the
 //! snapshots loses no votes, but only an operator can distinguish that from a missing mount.
@@ -20,8 +22,9 @@
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use crate::disk::{Disk, FileSystem, Overlay, sync_name};
+use crate::disk::{Disk, FileSystem, LogFileSystem, Overlay, sync_name};
 use crate::log::with_reserve;
+use crate::options::NodeOptions;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
@@ -29,6 +32,7 @@ pub(crate) mod control_socket;
 mod identity;
 mod layout;
 pub(crate) mod lock;
+mod log_place;
 mod mark;
 mod presence;
 mod receipt;
@@ -56,10 +60,31 @@ pub struct Directory {
     identity: DirectoryIdentity,
     path: PathBuf,
     log_path: PathBuf,
+    log_disk: Arc<dyn Disk>,
     snapshot_path: PathBuf,
     access: Access,
     /// The data directory's lock comes first. A log inside the data directory has no separate lock.
     locks: Vec<DirectoryLock>,
+}
+
+/// Where a node keeps its files.
+#[derive(Clone, Copy)]
+pub(crate) struct Places<'a> {
+    path: &'a Path,
+    log_directory: Option<&'a Path>,
+    log_file_system: Option<&'a LogFileSystem>,
+    snapshot_directory: Option<&'a Path>,
+}
+
+impl Places<'_> {
+    pub(crate) fn of(options: &NodeOptions) -> Places<'_> {
+        Places {
+            path: &options.directory,
+            log_directory: options.log_directory.as_deref(),
+            log_file_system: options.log_file_system.as_ref(),
+            snapshot_directory: options.snapshot_directory.as_deref(),
+        }
+    }
 }
 
 /// The mode in which a directory is opened.
@@ -72,7 +97,10 @@ pub(crate) enum Access {
 
 impl Access {
     fn disk(self, path: &Path) -> Arc<dyn Disk> {
-        let disk = Arc::new(FileSystem::new(path.to_path_buf()));
+        self.to(Arc::new(FileSystem::new(path.to_path_buf())))
+    }
+
+    fn to(self, disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
         match self {
             Access::Write => disk,
             Access::Read => Arc::new(Overlay::new(disk)),
@@ -111,14 +139,13 @@ impl Directory {
         new_incarnation: Uuid,
     ) -> Result<Directory> {
         let claim_by = DirectoryClaim { cluster, node_id, new_incarnation };
-        Directory::open_for(Access::Write, path, log_directory, snapshot_directory, &claim_by)
+        let places = Places { path, log_directory, log_file_system: None, snapshot_directory };
+        Directory::open_for(Access::Write, places, &claim_by)
     }
 
     pub(crate) fn open_for(
         access: Access,
-        path: &Path,
-        log_directory: Option<&Path>,
-        snapshot_directory: Option<&Path>,
+        Places { path, log_directory, log_file_system, snapshot_directory }: Places<'_>,
         claim_by: &DirectoryClaim<'_>,
     ) -> Result<Directory> {
         claim_by.check()?;
@@ -146,13 +173,26 @@ impl Directory {
         check_apart([("snapshot", &snapshot_path), ("log", &log_path)], "")?;
         let snapshots = access.open(&snapshot_path, &mut locks)?;
         let is_apart = without_links(&log_path) != without_links(&path.join("log"));
-        let log = is_apart.then(|| access.open(&log_path, &mut locks)).transpose()?;
-        if is_apart {
-            check_only_log(&path.join("log"), &log_path)?;
+        let mut log = is_apart.then(|| access.open(&log_path, &mut locks)).transpose()?;
+        if let Some(file_system) = log_file_system {
+            log = Some(access.to(file_system.open()?));
+        }
+        let log_disk = log.clone().unwrap_or_else(|| access.disk(&log_path));
+        if log.is_some() {
+            check_only_log(&path.join("log"), &*log_disk)?;
+        }
+        if log_file_system.is_none() && !has_identity(&log_path)? {
+            log_place::check_unrecorded(&*data)?;
         }
         let claim = || claim(&*data, log.as_deref(), &*snapshots, claim_by);
-        let identity = with_reserve(&*access.disk(&log_path), claim)?;
-        Ok(Directory { identity, path, log_path, snapshot_path, access, locks })
+        let identity = with_reserve(&*log_disk, claim)?;
+        log_place::record(&*data, log_file_system.map(LogFileSystem::root))?;
+        Ok(Directory { identity, path, log_path, log_disk, snapshot_path, access, locks })
+    }
+
+    /// The disk of the log, in the directory's access mode.
+    pub(crate) fn log_disk(&self) -> Arc<dyn Disk> {
+        self.log_disk.clone()
     }
 
     /// One of its folders as a disk, in the directory's access mode.
@@ -175,7 +215,7 @@ impl Directory {
         &self.path
     }
 
-    /// The folder for the files of the log. It exists.
+    /// The folder for the files of the log, unless they are on the program's file system.
     pub fn log_directory(&self) -> PathBuf {
         self.log_path.clone()
     }
@@ -242,17 +282,17 @@ fn check_apart([outer, inner]: [(&str, &Path); 2], own: &str) -> Result<()> {
 /// Rejects an external log if the data directory also has one, which was probably copied instead
 /// of moved. If the option were omitted later, the node would resume from the stale log and
 /// forget its votes.
-fn check_only_log(own: &Path, elsewhere: &Path) -> Result<()> {
+fn check_only_log(own: &Path, elsewhere: &dyn Disk) -> Result<()> {
     if !has_identity(own)? {
         return Ok(());
     }
     Err(Error::rejected(
         Code::InvalidArgument,
         format!(
-            "there are two logs of this node: {}, and {} (`log_directory`). Keep the one that the node used last, and rename the \
+            "there are two logs of this node: {}, and {} (`log_directory` or `log_file_system`). Keep the one that the node used last, and rename the \
              folder of the other; if you have just copied the log, rename the first",
             own.display(),
-            elsewhere.display()
+            elsewhere.display(Path::new(""))
         ),
     ))
 }

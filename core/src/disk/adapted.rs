@@ -34,7 +34,11 @@ impl<A: FileSystemAdaptor> AdaptedDisk<A> {
         Ok(self.display(path))
     }
 
-    fn call<T>(&self, path: &Path, call: impl FnOnce(&A, &str) -> io::Result<T>) -> io::Result<T> {
+    pub(super) fn call<T>(
+        &self,
+        path: &Path,
+        call: impl FnOnce(&A, &str) -> io::Result<T>,
+    ) -> io::Result<T> {
         let path = self.resolve(path)?;
         caught(|| call(&self.adaptor, &path))
     }
@@ -227,15 +231,15 @@ impl<A: FileSystemAdaptor> Drop for AdaptedFile<A> {
     }
 }
 
-fn caught<T>(call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(super) fn caught<T>(call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let result = catch_unwind(AssertUnwindSafe(call));
     result.unwrap_or_else(|_| Err(io::Error::other("the file-system adaptor panicked")))
 }
 
-fn impossible_count(method: &str, count: usize, offered: usize) -> io::Error {
+pub(super) fn impossible_count(method: &str, count: usize, offered: usize) -> io::Error {
     io::Error::other(format!("`{method}` returned a count of {count} for {offered} bytes"))
 }
 
-fn unsupported<T>() -> io::Result<T> {
+pub(super) fn unsupported<T>() -> io::Result<T> {
     Err(io::ErrorKind::Unsupported.into())
 }

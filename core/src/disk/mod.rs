@@ -9,12 +9,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 mod adapted;
+mod adapted_log;
 pub(crate) mod direct;
 pub mod file_system;
 pub mod memory;
 mod overlay;
 
 pub(crate) use adapted::AdaptedDisk;
+pub use adapted_log::LogFileSystem;
 pub use direct::{BLOCK_BYTES, DirectWriter};
 pub use file_system::FileSystem;
 pub(crate) use file_system::{open_regular, sync_folder, sync_name};

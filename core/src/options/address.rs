@@ -6,6 +6,9 @@ use crate::diagnostics::printable::is_unprintable;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::ADDRESS_BYTES_MAX;
 
+/// The `listen_address` of a node that does not listen.
+pub const NO_ADDRESS: &str = "none";
+
 /// Parses a numeric address. Returns `None` if the host is a name, which must be resolved.
 ///
 /// **Errors**: `AddressInvalid` if the address is malformed.

@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::address::{check, check_dialable};
+use self::address::{NO_ADDRESS, check, check_dialable};
+use crate::disk::LogFileSystem;
 use crate::security::{BackupKey, Credentials, join_cluster_keys};
 use crate::types::checkpoint_store::CheckpointStore;
 use crate::types::connector::Connector;
@@ -35,7 +36,8 @@ pub struct NodeOptions {
     /// the data directory.
     pub snapshot_directory: Option<PathBuf>,
     /// The address to listen on, as `host:port` or `[ipv6]:port`. With port 0, the system chooses a
-    /// free port.
+    /// free port. With "none", the node does not listen. It then needs `connector` and
+    /// `advertised_address`, and the program passes it the connections of its peers.
     pub listen_address: String,
     /// The address that other nodes connect to, if it differs from the address that this node
     /// listens on.
@@ -139,6 +141,9 @@ pub struct NodeOptions {
     /// How much stack a callback has on the threads of this node. It has more if the limit of the
     /// process (`ulimit -s`) is higher. Only the part that is used takes memory.
     pub callback_stack_bytes: u64,
+    /// Experimental: keeps the log on a file system of your own, instead of in a directory. It
+    /// requires `checkpoint_store`. See `docs/guides/log-file-system.md`.
+    pub log_file_system: Option<LogFileSystem>,
 }
 
 impl NodeOptions {
@@ -224,6 +229,7 @@ impl Default for NodeOptions {
             snapshot_compression: false,
             zone: String::new(),
             callback_stack_bytes: 8 << 20,
+            log_file_system: None,
         }
     }
 }
@@ -606,6 +612,14 @@ impl NodeOptions {
                  else can reach the connections that it supplies",
             ));
         }
+        if self.listen_address == NO_ADDRESS
+            && (self.connector.is_none() || self.advertised_address.is_empty())
+        {
+            return Err(invalid(
+                "`listen_address` is \"none\", which needs `connector` and `advertised_address`",
+            ));
+        }
+        self.check_log_place()?;
         match self.advertised_address.as_str() {
             "" => Ok(()),
             address => check_dialable(address),
@@ -635,6 +649,18 @@ impl NodeOptions {
         }
         let [cluster_key, certificate, private_key, authorities] = parts.map(String::clone);
         Credentials::new(cluster_key, certificate, private_key, authorities).map(Some)
+    }
+
+    pub(crate) fn check_log_place(&self) -> Result<()> {
+        if self.log_file_system.is_some() && self.checkpoint_store.is_none() {
+            return Err(invalid(
+                "`log_file_system` needs a `checkpoint_store`, because sled needs a real directory",
+            ));
+        }
+        if self.log_file_system.is_some() && self.log_directory.is_some() {
+            return Err(invalid("both `log_file_system` and `log_directory` are set: set one"));
+        }
+        Ok(())
     }
 
     /// Whether connections are protected. The options have been checked.

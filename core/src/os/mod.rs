@@ -22,6 +22,6 @@ pub mod event;
 pub(crate) mod memory;
 
 #[cfg(unix)]
-pub use unix::{error, file, fork, local, process, socket};
+pub use unix::{child, error, file, fork, local, process, socket};
 #[cfg(windows)]
-pub use windows::{error, file, fork, local, process, socket};
+pub use windows::{child, error, file, fork, local, process, socket};

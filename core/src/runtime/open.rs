@@ -12,7 +12,7 @@ use super::supervisor::{Lane, POLL_INTERVAL, catch_panic};
 use super::system::OperatingSystem;
 use super::system::random::{Random, new_incarnation, new_secret};
 use super::system::spawn::spawn;
-use crate::directory::{Directory, Secret, check_user};
+use crate::directory::{Access, Directory, DirectoryClaim, Places, Secret, check_user};
 use crate::disk::FileSystem;
 use crate::log::{CheckpointPlace, SLED_FOLDER, check_sled_usable};
 use crate::options::NodeOptions;
@@ -36,17 +36,15 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
     }
     check_user(&options.directory)?;
     let mut random = Random::from_system()?;
-    let mut directory = Directory::open(
-        &options.directory,
-        options.log_directory.as_deref(),
-        options.snapshot_directory.as_deref(),
-        &options.cluster,
-        options.node_id,
-        new_incarnation()?,
-    )?;
+    let claim = DirectoryClaim {
+        cluster: &options.cluster,
+        node_id: options.node_id,
+        new_incarnation: new_incarnation()?,
+    };
+    let mut directory = Directory::open_for(Access::Write, Places::of(&options), &claim)?;
     let disks = Disks {
         data: Arc::new(FileSystem::new(directory.path().to_path_buf())),
-        log: Arc::new(FileSystem::new(directory.log_directory())),
+        log: directory.log_disk(),
         snapshots: Arc::new(FileSystem::new(directory.snapshot_directory())),
         checkpoint: CheckpointPlace::Sled(directory.log_directory().join(SLED_FOLDER)),
     };
@@ -69,8 +67,9 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
     );
     let (sockets, waker) = TcpSockets::bind(&mut transport)?;
     let poll = sockets.poll();
+    let bound = transport.bound_address.map(|address| address.to_string());
     let connected = LoopIo {
-        address: sockets.local_address().to_string(),
+        address: bound.unwrap_or_else(|| transport.advertised_address.clone()),
         network: Transport::new(Box::new(sockets), transport),
         waker: Box::new(waker),
         system: Arc::new(OperatingSystem::new(options.callback_stack_bytes)),

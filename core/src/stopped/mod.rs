@@ -2,10 +2,11 @@
 //! `raftctl` with the same names do. A program with a [`CheckpointStore`](crate::CheckpointStore)
 //! must offer these calls to its operators, because `raftctl` cannot open that store.
 //!
-//! Each function takes the options with which the node is opened. It uses the directories and the
-//! `checkpoint_store`, and never calls a `snapshot_storage`. If `cluster` or `node_id` is set, it
-//! must match the directory. `docs/runbooks/majority-is-lost.md` describes the procedure of
-//! [`inventory()`], [`plan()`] and [`apply()`], and `docs/runbooks` has the other repairs.
+//! Each function takes the options with which the node is opened. It uses the directories, the
+//! `checkpoint_store` and the `log_file_system`, and never calls a `snapshot_storage`. If `cluster`
+//! or `node_id` is set, it must match the directory. `docs/runbooks/majority-is-lost.md` describes
+//! the procedure of [`inventory()`], [`plan()`] and [`apply()`], and `docs/runbooks` has the other
+//! repairs.
 //!
 //! **Threads**: any thread. The functions block, and no node can open the directory meanwhile.
 //!

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::directory::{
-    Access, Directory, DirectoryClaim, DirectoryIdentity, Mark, UnfinishedPlan, check_user,
+    Access, Directory, DirectoryClaim, DirectoryIdentity, Mark, Places, UnfinishedPlan, check_user,
 };
 use crate::disk::{Disk, FileSystem};
 use crate::log::{
@@ -94,11 +94,10 @@ impl StoppedNode {
     }
 
     pub(super) fn load(directory: Directory, checkpoint: CheckpointPlace) -> Result<StoppedNode> {
-        let [data, log, snapshots] =
-            [directory.path(), &directory.log_directory(), &directory.snapshot_directory()]
-                .map(|folder| directory.disk(folder));
+        let data = directory.disk(directory.path());
+        let snapshots = directory.disk(&directory.snapshot_directory());
         let options = LogOptions { checkpoint, ..LogOptions::default() };
-        let node = StoppedNode::on_disks(data, log, snapshots, options)?;
+        let node = StoppedNode::on_disks(data, directory.log_disk(), snapshots, options)?;
         Ok(StoppedNode { directory: Some(directory), ..node })
     }
 
@@ -335,6 +334,7 @@ fn find_identity(data: &dyn Disk) -> Result<DirectoryIdentity> {
 }
 
 pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Directory> {
+    options.check_log_place()?;
     if options.checkpoint_store.is_none() {
         check_sled_usable()?;
     }
@@ -354,5 +354,5 @@ pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Di
     let cluster = if options.cluster.is_empty() { &cluster } else { &options.cluster };
     let node_id = if options.node_id == 0 { node_id } else { options.node_id };
     let claim = DirectoryClaim { cluster, node_id, new_incarnation: incarnation };
-    Directory::open_for(access, path, log_directory, snapshot_directory, &claim)
+    Directory::open_for(access, Places::of(options), &claim)
 }

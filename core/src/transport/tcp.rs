@@ -14,6 +14,7 @@ use super::TransportOptions;
 use super::resolver::{self, Resolver};
 use super::sockets::{Resolved, Socket, SocketEvent, Sockets};
 use super::supplied::SuppliedSocket;
+use crate::options::address::NO_ADDRESS;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::Mutex;
 use crate::os::peer_user::{PeerUser, PeerUsers};
@@ -42,8 +43,8 @@ pub(crate) const POLL_AGAIN: Duration = Duration::from_millis(10);
 pub struct TcpSockets {
     poll: Arc<SocketPoll>,
     registry: Arc<Registry>,
-    listener: CloseOnFork<TcpListener>,
-    local_address: SocketAddr,
+    /// With its address. `None` if the program supplies all connections.
+    listener: Option<(CloseOnFork<TcpListener>, SocketAddr)>,
     /// `None` if the system cannot tell them, or the node does not ask.
     users: Option<PeerUsers>,
     resolver: Resolver,
@@ -76,15 +77,21 @@ impl TcpSockets {
         let poll = mio::Poll::new().map_err(no_poll)?;
         let waker = mio::Waker::new(poll.registry(), WAKER).map_err(no_poll)?;
         let registry = Arc::new(poll.registry().try_clone().map_err(no_poll)?);
-        let (mut listener, local_address) = listen(options)?;
-        options.bound_address = Some(local_address);
-        if options.advertised_address.is_empty() {
-            options.advertised_address = advertise(local_address)?;
+        let is_listening = options.listen_address != NO_ADDRESS;
+        let mut listener = is_listening.then(|| listen(options)).transpose()?;
+        let mut users = None;
+        if let Some((socket, local_address)) = &mut listener {
+            options.bound_address = Some(*local_address);
+            if options.advertised_address.is_empty() {
+                options.advertised_address = advertise(*local_address)?;
+            }
+            registry
+                .register(&mut **socket, LISTENER, Interest::READABLE)
+                .map_err(|error| listen_error(&options.listen_address, &error))?;
+            if options.is_for_own_user() {
+                users = peer_users(*local_address)?;
+            }
         }
-        registry
-            .register(&mut *listener, LISTENER, Interest::READABLE)
-            .map_err(|error| listen_error(&options.listen_address, &error))?;
-        let users = if options.is_for_own_user() { peer_users(local_address)? } else { None };
         let poll = PollState {
             poll,
             events: mio::Events::with_capacity(EVENTS_PER_POLL),
@@ -96,17 +103,11 @@ impl TcpSockets {
             poll: Arc::new(SocketPoll(Mutex::new(poll))),
             registry,
             listener,
-            local_address,
             users,
             resolver: Resolver::new(),
             poll_failure: None,
         };
         Ok((sockets, waker))
-    }
-
-    /// The address on which this node listens, with the actual port.
-    pub fn local_address(&self) -> SocketAddr {
-        self.local_address
     }
 
     pub(crate) fn poll(&self) -> Arc<SocketPoll> {
@@ -205,9 +206,10 @@ impl Sockets for TcpSockets {
     }
 
     fn accept(&mut self) -> io::Result<(Box<dyn Socket>, SocketAddr)> {
-        let mut remote = self.local_address;
+        let (listener, local_address) = self.listener.as_ref().ok_or(ErrorKind::WouldBlock)?;
+        let mut remote = *local_address;
         let stream = CloseOnFork::create(|| {
-            let (stream, address) = self.listener.accept()?;
+            let (stream, address) = listener.accept()?;
             remote = address;
             Ok(stream)
         })?;
@@ -238,7 +240,9 @@ impl Sockets for TcpSockets {
 impl Drop for TcpSockets {
     /// Frees the port even if a child has a copy of the socket, as it does until it first runs.
     fn drop(&mut self) {
-        let _ = SockRef::from(&self.listener).shutdown(Shutdown::Both);
+        if let Some((listener, _)) = &self.listener {
+            let _ = SockRef::from(listener).shutdown(Shutdown::Both);
+        }
     }
 }
 

@@ -47,7 +47,7 @@ impl Node {
         let mut options = TransportOptions::new("orchard", identity(node_id));
         change(&mut options);
         let (sockets, _) = TcpSockets::bind(&mut options).unwrap();
-        let local_address = sockets.local_address();
+        let local_address = options.bound_address.unwrap();
         let read_at = Instant::now();
         let transport = Transport::new(Box::new(sockets), options);
         Node { local_address, transport, inbound: Vec::new(), clock: Duration::ZERO, read_at }

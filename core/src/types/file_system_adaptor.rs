@@ -1,4 +1,4 @@
-//! A file system that the program supplies, for snapshots and backups.
+//! A file system that the program supplies, for snapshots, backups and the log.
 
 use std::io;
 
@@ -73,6 +73,38 @@ pub trait FileSystemAdaptor: Send + Sync + 'static {
     fn delete_folder(&self, _path: &str) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// Experimental: a [`FileSystemAdaptor`] whose files have offsets, so that it can hold a log: see
+/// [`LogFileSystem`](crate::LogFileSystem). **The log holds the node's votes**, and the adaptor
+/// must keep the promises of `docs/guides/log-file-system.md`.
+///
+/// The log creates a file with `open` and `close`, and then opens it for update. It calls `sync`
+/// any number of times, and neither `read` nor `write`. It renames and deletes open files, and may
+/// open a path twice.
+///
+/// **Threads**: any thread of the node. Calls overlap, but not those for one open file. They have
+/// no time limit.
+///
+/// **Errors**: a failed `write_at` or `sync` of the journal takes the node out of service until it
+/// restarts. In a new file, [`StorageFull`](io::ErrorKind::StorageFull) only makes it refuse
+/// proposals until there is space again.
+pub trait RandomAccessAdaptor: FileSystemAdaptor {
+    /// Opens an existing file, to read and write it. `close` follows exactly once.
+    fn open_for_update(&self, path: &str) -> io::Result<Self::File>;
+
+    /// Reads bytes from `offset` on, and returns their count. That may be less than `buffer` holds,
+    /// but is 0 only at or beyond the end of the file.
+    fn read_at(&self, file: &mut Self::File, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
+
+    /// Writes all of `data` at `offset`, which is not beyond the end of the file.
+    fn write_at(&self, file: &mut Self::File, data: &[u8], offset: u64) -> io::Result<()>;
+
+    /// The length of a file in bytes.
+    fn size(&self, file: &mut Self::File) -> io::Result<u64>;
+
+    /// Cuts a file to this length, which is at most its own.
+    fn truncate(&self, file: &mut Self::File, size_bytes: u64) -> io::Result<()>;
 }
 
 /// What [`FileSystemAdaptor::open`] opens a file for.

@@ -19,7 +19,7 @@ type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// A store in memory. It checks the library's side of the contract, and has faults on request.
 #[derive(Default)]
-struct Store {
+pub struct Store {
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -59,7 +59,12 @@ impl Store {
         Arc::new(Store { state, changed: Condvar::new() })
     }
 
-    fn new() -> Arc<Store> {
+    /// What a power cut leaves of it.
+    pub fn after_power_cut(&self) -> Arc<Store> {
+        Store::with(self.state().synced.clone())
+    }
+
+    pub fn new() -> Arc<Store> {
         Store::with(Rows::new())
     }
 

@@ -34,6 +34,7 @@ mod large_entries;
 mod leader_events;
 mod leaders;
 mod linked_files;
+mod log_file_systems;
 mod membership;
 mod memory;
 mod on_disk;

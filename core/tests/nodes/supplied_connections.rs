@@ -88,6 +88,7 @@ impl Cluster {
 
     fn open(&self, node_id: u64) -> Node {
         let node = Node::open(NodeOptions {
+            listen_address: "none".to_string(),
             advertised_address: address(node_id),
             connector: Some(self.switch.clone()),
             // With the shortest timeout for a connector, two seconds.
@@ -140,6 +141,15 @@ fn messages_snapshots_and_new_voters_go_through_supplied_sockets() {
         same_everywhere(&cluster.members);
         assert!(cluster.members[1..].iter().all(|member| member.probe.restores() == 1));
     }
+}
+
+#[test]
+fn a_node_that_does_not_listen_needs_a_connector_and_has_its_advertised_address() {
+    let cluster = Cluster::new(unix_pair, 0);
+    assert_eq!(cluster.members[0].node.status().unwrap().address, address(1));
+    let error =
+        Node::open(node_options(&cluster.folder, 2).with_listen_address("none")).unwrap_err();
+    assert!(error.message.contains("needs `connector`"), "{error}");
 }
 
 #[test]

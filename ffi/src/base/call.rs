@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use libraft::internals::lock::{Condvar, Mutex, MutexGuard};
 use libraft::{Canceller, Code, Error, Result};
 
-use super::submit::Value;
-use super::{Done, Results, libraft_completion, libraft_error};
+use super::submit::{Submission, Value};
+use super::{Done, Results, libraft_call_options, libraft_completion, libraft_error};
 use crate::arena::Arena;
 use crate::boundary::{self, Out};
 use crate::callback::{self, UserPointer};
@@ -76,6 +76,26 @@ pub unsafe extern "C" fn libraft_call_get_completion(
     }
 }
 
+/// Sends the completion of a call to the callback or the queue of `how` as well, at once if the
+/// call has completed. The completion has no `call`: use this handle for a getter. The timeout of
+/// the call stays, and the limits of the queue do not apply. Without a queue, the callback runs on
+/// a thread that all nodes of the process share, and may outlast a close.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn libraft_call_notify(
+    call: *mut libraft_call,
+    how: *const libraft_call_options,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let call = handle::get(call)?;
+            call.notify(Box::new(Submission::for_later(how)?));
+            Ok(())
+        })
+    }
+}
+
 /// Completes a call with LIBRAFT_ERR_CANCELLED, unless it has completed. Its callback may run
 /// inside this function. A write may still take effect: see the outcome.
 #[unsafe(no_mangle)]
@@ -99,7 +119,11 @@ pub struct Call {
     user_data: UserPointer,
     finished: Mutex<Option<Finished>>,
     completed: Condvar,
+    /// They are added under the lock of `finished`.
+    listeners: Mutex<Vec<Listener>>,
 }
+
+type Listener = Box<dyn FnOnce(Results) + Send>;
 
 /// A result may be large, so it is described only when the program's thread asks for it.
 struct Finished {
@@ -116,7 +140,13 @@ unsafe impl Send for Finished {}
 
 impl Call {
     pub fn new(canceller: Canceller, user_data: UserPointer) -> Call {
-        Call { canceller, user_data, finished: Mutex::new(None), completed: Condvar::new() }
+        Call {
+            canceller,
+            user_data,
+            finished: Mutex::new(None),
+            completed: Condvar::new(),
+            listeners: Mutex::default(),
+        }
     }
 
     pub fn complete(&self, results: Results, value: Option<Value>) {
@@ -130,6 +160,20 @@ impl Call {
         };
         *self.finished.lock() = Some(finished);
         self.completed.notify_all();
+        let listeners = std::mem::take(&mut *self.listeners.lock());
+        for listener in listeners {
+            self.notify(listener);
+        }
+    }
+
+    fn notify(&self, listener: Listener) {
+        let finished = self.finished.lock();
+        let Some(Finished { done, .. }) = &*finished else {
+            return self.listeners.lock().push(listener);
+        };
+        let results = done.results.clone();
+        drop(finished);
+        listener(results);
     }
 
     fn wait(&self, time: Duration) -> Result<MutexGuard<'_, Option<Finished>>> {

@@ -84,6 +84,10 @@ pub struct Done {
 }
 
 impl Done {
+    pub fn count(&self) -> u64 {
+        self.results.as_slice().len() as u64
+    }
+
     pub fn result_bytes(&self) -> u64 {
         self.results.as_slice().iter().flatten().map(|done| done.result.len() as u64).sum()
     }

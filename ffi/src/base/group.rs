@@ -2,16 +2,15 @@
 
 use std::ffi::{c_char, c_void};
 
-use libraft::{Change, ChangeKind, Error, Machine, Pending, Result};
+use libraft::{Change, ChangeKind, Error, Pending, ProposeOptions, Result};
 use libraft_shared::calls;
 
 use super::machine::{self, libraft_state_machine};
 use super::submit::Submission;
-use super::{Results, libraft_event, libraft_group_options, libraft_node};
-use super::{libraft_call, libraft_call_options, libraft_destroy_callback, libraft_error};
-use crate::arena::Arena;
+use super::{Results, libraft_group_options, libraft_node};
+use super::{libraft_call, libraft_call_options, libraft_error};
 use crate::boundary::{self, Input, Out};
-use crate::callback::{self, OwnedUserData, UserPointer};
+use crate::callback::UserPointer;
 use crate::handle;
 
 /// One Raft group on one node.
@@ -37,7 +36,7 @@ pub unsafe extern "C" fn libraft_group_start(
             let machine = machine::adopt(machine)?;
             let out = Out::required(group, "group")?;
             let options = boundary::read(options)?;
-            let machine = Machine::deferred(machine.into_machine(options.group_id)?);
+            let machine = machine.into_machine(options.group_id)?;
             let group = handle::get(node)?.start_group(options, machine)?;
             out.set(handle::insert(group.clone()).inspect_err(|_| abandon(&group))?);
             Ok(())
@@ -91,7 +90,8 @@ pub unsafe extern "C" fn libraft_group_propose(
 ///
 /// Each entry has a completion of its own, and may fail alone. The code of the whole call is that
 /// of the first entry that has failed, and its outcome is unknown unless all have the same.
-/// Optional result: libraft_call_get_completion.
+/// `how` may give an expected term, which holds for each entry. Optional result:
+/// libraft_call_get_completion.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_group_propose_batch(
     group: *mut libraft_group,
@@ -111,8 +111,14 @@ pub unsafe extern "C" fn libraft_group_propose_batch(
                 return Err(boundary::invalid("a batch needs entries, and offsets that ascend"));
             }
             let data = boundary::bytes(data, offsets[count], "data")?;
-            let batch = object.core().propose_packed(data, offsets);
-            submit(group, batch, Submission::read(how, call, count)?, move |results| {
+            let (submission, options) = Submission::with_options(how, call, count)?;
+            let batch = if options == ProposeOptions::default() {
+                object.core().propose_packed(data, offsets)
+            } else {
+                let entries = offsets.windows(2).map(|ends| &data[ends[0]..ends[1]]);
+                object.core().propose_batch_with(entries, options)
+            };
+            submit(group, batch, submission, move |results| {
                 Results::Batch(results.unwrap_or_else(|error| vec![Err(error); count]))
             })
         })
@@ -160,39 +166,6 @@ fn submit<T: Send + 'static>(
         results
     });
     submitted.inspect_err(report)
-}
-
-/// Called for each event of a group, in order, on a completion thread of the node. While it blocks,
-/// up to 1,024 events are queued, and others are dropped.
-pub type libraft_event_callback = Option<
-    unsafe extern "C" fn(user_data: *mut c_void, group_id: u64, event: *const libraft_event),
->;
-
-/// Sets the callback for a group's events, until the group stops. NULL removes it. The previous one
-/// may get one more event before its `destroy`. To track the leader, call this first and then read
-/// the status. If this member leads already, the callback gets LIBRAFT_EVENT_LEADER_START soon.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn libraft_group_set_event_callback(
-    group: *mut libraft_group,
-    callback: libraft_event_callback,
-    user_data: *mut c_void,
-    destroy: libraft_destroy_callback,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            let user_data = OwnedUserData::new(user_data, destroy);
-            let group = handle::get(group)?;
-            let Some(callback) = callback else { return group.core().set_listener(None) };
-            let group_id = group.group_id();
-            group.core().set_listener(Some(Box::new(move |event| {
-                let mut arena = Arena::default();
-                let event = arena.record(&event);
-                callback::run(|| callback(user_data.pointer().get(), group_id, event));
-            })))
-        })
-    }
 }
 
 /// Adds a node as a learner: it receives all entries but does not vote.

@@ -1,18 +1,19 @@
 //! State machines: passes the core's requests to the program's table of callbacks.
 
 use std::ffi::c_void;
+use std::ptr::null_mut;
 use std::sync::{Arc, OnceLock};
 
-use libraft::Result;
 use libraft::internals::ids::GroupId;
 use libraft::machine::{
     Alarm, MachineError, MachineKind, QueryHandler, Reply, Request, RequestHandler, Saved,
     SnapshotSaver, SnapshotWriter, StateGuard,
 };
+use libraft::{Code, Error, Result};
 
-use crate::base::error::LIBRAFT_PENDING;
+use crate::base::forked::ForkedSnapshot;
 use crate::base::libraft_destroy_callback;
-use crate::base::queue::{QueueObject, libraft_queue};
+use crate::base::queue::{Event, QueueObject, libraft_queue};
 use crate::base::request::{
     LIBRAFT_REQUEST_APPLY, LIBRAFT_REQUEST_OPEN, LIBRAFT_REQUEST_PREPARE_SNAPSHOT,
     LIBRAFT_REQUEST_QUERY, LIBRAFT_REQUEST_RESTORE_SNAPSHOT, LIBRAFT_REQUEST_SAVE_SNAPSHOT,
@@ -42,6 +43,19 @@ pub const LIBRAFT_MACHINE_CONCURRENT: i32 = 1;
 /// - A power failure may lose the entries applied since the last `sync`. The library then reapplies
 ///   them.
 pub const LIBRAFT_MACHINE_ON_DISK: i32 = 2;
+/// Like LIBRAFT_MACHINE_IN_MEMORY, but the library forks the process between two other callbacks,
+/// and calls `save_snapshot` in the child. Entries are applied while the child saves its copy of
+/// the state. Not on Windows.
+///
+/// - The child has only that thread, so `save_snapshot` must take no lock that another thread of
+///   the program may hold, and needs none. It may allocate memory.
+/// - Of the library's handles it has only its request and its writer. It has no descriptor above 2,
+///   and blocks all signals. What it changes in memory is lost.
+/// - It must answer before it returns. If it fails or the child dies, only that snapshot fails.
+/// - The library kills and reaps the child. The program gets SIGCHLD, and may reap it too.
+/// - The pause of a fork grows with the memory of the process, and the pages that change meanwhile
+///   take memory twice.
+pub const LIBRAFT_MACHINE_FORKING: i32 = 3;
 
 /// Opens the state machine. Called once at each start of the group, before any other callback. An
 /// on-disk state machine calls libraft_request_set_opened to report the index of the last entry
@@ -157,10 +171,10 @@ pub struct libraft_state_machine {
     /// 1 if `apply` takes only microseconds and never blocks. An event loop of the node then calls
     /// it directly, which saves a thread switch. Otherwise 0.
     pub quick: i32,
-    /// If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
-    /// and `release_snapshot`. Do not free the queue before the group is stopped. The thread that
-    /// answers them must not block in a call of the group: it would wait for itself. Answer a
-    /// kind of request that you do not serve, such as a query, with a failure.
+    /// If set, the requests go to this queue. Its poll runs the callbacks, except those that may
+    /// overlap with others: see EVENT LOOPS. If there are none but `destroy` and
+    /// `release_snapshot`, it returns the requests. Answer a kind that you do not serve, such as a
+    /// query, with a failure. Do not free the queue before the group is stopped.
     pub queue: *mut libraft_queue,
     /// Required for on-disk state machines. May be NULL for others.
     pub open: libraft_open_callback,
@@ -199,6 +213,8 @@ pub struct Machine {
     group_id: GroupId,
     kind: MachineKind,
     queue: Option<Arc<QueueObject>>,
+    /// Otherwise a poll of the queue returns the requests.
+    pub has_callbacks: bool,
     evaluator: Option<libraft_evaluator>,
     pub alarm: Alarm,
     /// Dropped with the state machine, which calls `destroy`.
@@ -240,12 +256,15 @@ pub struct AdoptedTable {
 
 impl AdoptedTable {
     /// Checks the table, and turns it into a state machine.
-    pub fn into_machine(self, group_id: GroupId) -> Result<ForeignMachine> {
+    pub fn into_machine(self, group_id: GroupId) -> Result<libraft::Machine> {
         let evaluator = self.evaluator?;
         let table = self.table;
         let kind = match table.kind {
             LIBRAFT_MACHINE_IN_MEMORY => MachineKind::InMemory,
-            LIBRAFT_MACHINE_CONCURRENT => MachineKind::Concurrent,
+            LIBRAFT_MACHINE_FORKING if cfg!(windows) => {
+                return Err(Error::rejected(Code::Unsupported, "Windows has no fork"));
+            }
+            LIBRAFT_MACHINE_CONCURRENT | LIBRAFT_MACHINE_FORKING => MachineKind::Concurrent,
             LIBRAFT_MACHINE_ON_DISK => MachineKind::OnDisk,
             other => {
                 return Err(boundary::invalid(format!(
@@ -258,34 +277,36 @@ impl AdoptedTable {
         boundary::flag(table.concurrent_queries, "concurrent_queries")?;
         boundary::reserved(table.reserved0)?;
         boundary::reserved(table.reserved1)?;
-        if evaluator.is_some_and(|it| it.evaluate.is_some() != table.queue.is_null()) {
-            return Err(boundary::invalid(
-                "a state machine with an evaluator needs either `evaluate` or a queue",
-            ));
+        let queue = (!table.queue.is_null()).then(|| handle::get(table.queue)).transpose()?;
+        if queue.is_some() && table.quick == 1 {
+            return Err(boundary::invalid("a state machine with a queue cannot be quick"));
         }
-        let queue = if table.queue.is_null() {
-            check_callbacks(&table, kind)?;
-            None
-        } else {
-            check_no_callbacks(&table)?;
-            Some(handle::get(table.queue)?)
-        };
-        let user_data = self.user_data;
-        Ok(ForeignMachine(Arc::new(Machine {
+        let has_callbacks = queue.is_none() || has_any_callback(&table, evaluator);
+        if has_callbacks {
+            check_callbacks(&table, kind, evaluator)?;
+        }
+        let is_relayed = queue.is_some() && table.concurrent_queries == 0;
+        let machine = libraft::Machine::deferred(ForeignMachine(Arc::new(Machine {
             table,
             group_id,
             kind,
             queue,
+            has_callbacks,
             evaluator,
             alarm: Alarm::new(),
-            user_data,
+            user_data: self.user_data,
             guard: OnceLock::new(),
-        })))
+        })));
+        Ok(if is_relayed { machine.relayed() } else { machine })
     }
 }
 
-fn check_callbacks(table: &libraft_state_machine, kind: MachineKind) -> Result<()> {
-    let prepares = kind != MachineKind::InMemory;
+fn check_callbacks(
+    table: &libraft_state_machine,
+    kind: MachineKind,
+    evaluator: Option<libraft_evaluator>,
+) -> Result<()> {
+    let prepares = kind != MachineKind::InMemory && table.kind != LIBRAFT_MACHINE_FORKING;
     let on_disk = kind == MachineKind::OnDisk;
     for (needed, present, name) in [
         (true, table.apply.is_some(), "apply"),
@@ -294,6 +315,7 @@ fn check_callbacks(table: &libraft_state_machine, kind: MachineKind) -> Result<(
         (prepares, table.prepare_snapshot.is_some(), "prepare_snapshot"),
         (on_disk, table.open.is_some(), "open"),
         (on_disk, table.sync.is_some(), "sync"),
+        (evaluator.is_some(), evaluator.is_some_and(|it| it.evaluate.is_some()), "evaluate"),
     ] {
         if needed && !present {
             return Err(boundary::invalid(format!(
@@ -304,24 +326,20 @@ fn check_callbacks(table: &libraft_state_machine, kind: MachineKind) -> Result<(
     Ok(())
 }
 
-fn check_no_callbacks(table: &libraft_state_machine) -> Result<()> {
-    let any = table.open.is_some()
+fn has_any_callback(table: &libraft_state_machine, evaluator: Option<libraft_evaluator>) -> bool {
+    table.kind == LIBRAFT_MACHINE_FORKING
+        || table.open.is_some()
         || table.apply.is_some()
         || table.sync.is_some()
         || table.prepare_snapshot.is_some()
         || table.save_snapshot.is_some()
         || table.restore_snapshot.is_some()
-        || table.query.is_some();
-    if any || table.quick != 0 {
-        return Err(boundary::invalid(
-            "a state machine with a queue must not have callbacks for requests, nor be quick",
-        ));
-    }
-    Ok(())
+        || table.query.is_some()
+        || evaluator.is_some_and(|it| it.evaluate.is_some())
 }
 
 /// What the core holds: a reference to the program's state machine.
-pub struct ForeignMachine(Arc<Machine>);
+struct ForeignMachine(Arc<Machine>);
 
 impl Machine {
     pub fn user_data(&self) -> UserPointer {
@@ -338,7 +356,7 @@ impl Machine {
 
     fn serve(self: &Arc<Self>, request: Request) {
         match request {
-            Request::Query(_, reply) if self.table.query.is_none() && self.queue.is_none() => {
+            Request::Query(_, reply) if self.table.query.is_none() && self.has_callbacks => {
                 reply.send(Err(MachineError::no_query()));
             }
             request => self.ask(request, None),
@@ -347,17 +365,28 @@ impl Machine {
 
     /// Passes a request to the program, through its queue or by a callback.
     fn ask(self: &Arc<Self>, request: Request, snapshot: Option<UserPointer>) {
+        let may_overlap = match request {
+            Request::SaveSnapshot(..) => self.kind != MachineKind::InMemory,
+            Request::Query(..) => self.table.concurrent_queries == 1,
+            _ => false,
+        };
         let request = RequestObject::open(self.clone(), self.group_id, request, snapshot);
         let Some(request) = request else { return };
-        if let Some(queue) = &self.queue {
-            return queue.push_request(request);
+        match &self.queue {
+            Some(queue) if !(may_overlap && self.has_callbacks) => {
+                queue.push(Event::Request(request))
+            }
+            _ => request.run(),
         }
-        let info = request.info();
-        // SAFETY: `info` points into `request`, which lives here until the end.
-        let code = callback::run(|| unsafe { self.call(&*info, &request) });
-        if code != LIBRAFT_PENDING {
-            request.complete(code);
-        }
+    }
+
+    /// Forks, and gives the request the child as its snapshot.
+    fn fork(&self, request: &RequestObject) -> Option<i32> {
+        let save = self.table.save_snapshot?;
+        let user_data = self.user_data().get();
+        // SAFETY: the program declared the function for this, and as fit for a forked child.
+        let save = |request, writer| unsafe { save(user_data, request, null_mut(), writer) };
+        Some(request.set_forked(ForkedSnapshot::take(save)))
     }
 
     /// Calls the callback for a request. A callback that this kind of state machine does not need
@@ -365,7 +394,7 @@ impl Machine {
     ///
     /// # Safety
     /// Everything that `info` points to lives until the request is answered.
-    unsafe fn call(&self, info: &libraft_request_info, object: &RequestObject) -> i32 {
+    pub unsafe fn call(&self, info: &libraft_request_info, object: &RequestObject) -> i32 {
         let user_data = info.user_data;
         let request = info.request;
         let table = &self.table;
@@ -378,6 +407,9 @@ impl Machine {
                     apply(user_data, request, info.entries, info.entries_count, info.results)
                 }),
                 LIBRAFT_REQUEST_SYNC => table.sync.map(|sync| sync(user_data, request)),
+                LIBRAFT_REQUEST_PREPARE_SNAPSHOT if table.kind == LIBRAFT_MACHINE_FORKING => {
+                    self.fork(object)
+                }
                 LIBRAFT_REQUEST_PREPARE_SNAPSHOT => {
                     table.prepare_snapshot.map(|prepare| prepare(user_data, request))
                 }

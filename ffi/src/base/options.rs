@@ -4,7 +4,9 @@ use std::ffi::c_char;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use libraft::{CheckpointStore, Connector, GroupOptions, InitialMember, NodeOptions, Result};
+use libraft::{
+    CheckpointStore, Connector, GroupOptions, InitialMember, LogFileSystem, NodeOptions, Result,
+};
 use libraft_shared::calls::Credentials;
 use libraft_shared::{Argument, Language, Options, Value};
 
@@ -79,6 +81,7 @@ pub struct libraft_extension;
 pub enum Extension {
     CheckpointStore(Arc<dyn CheckpointStore>),
     Connector(Arc<dyn Connector>),
+    LogFileSystem(LogFileSystem),
     StoreDirectory(PathBuf),
 }
 
@@ -187,6 +190,7 @@ impl Extension {
                 options.checkpoint_store.replace(it.clone()).is_none()
             }
             Extension::Connector(it) => options.connector.replace(it.clone()).is_none(),
+            Extension::LogFileSystem(it) => options.log_file_system.replace(it.clone()).is_none(),
             Extension::StoreDirectory(_) => {
                 return Err(invalid("a store's directory is an extension of a group, not a node"));
             }

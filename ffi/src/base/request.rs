@@ -6,12 +6,14 @@ use std::sync::{Arc, OnceLock};
 use libraft::internals::ids::{GroupId, Index};
 use libraft::internals::lock::Mutex;
 use libraft::machine::{
-    Alarm, AnyReply, AppliedEntry, Argument, Evaluation, MachineError, Opened, Request, RequestKind,
+    Alarm, AnyReply, AppliedEntry, Argument, Evaluation, MachineError, Opened, Request,
+    RequestKind, SnapshotSaver,
 };
 use libraft::{Bytes, Cancellation, Code, Error, Result};
 
 use crate::arena::PointerArray;
 use crate::base::error::{LIBRAFT_OK, LIBRAFT_PENDING, libraft_error};
+use crate::base::forked::ForkedSnapshot;
 use crate::base::machine::{Machine, Prepared};
 use crate::base::results::{ResultsObject, libraft_results};
 use crate::base::snapshot::{
@@ -19,7 +21,7 @@ use crate::base::snapshot::{
 };
 use crate::base::storage::storage_request;
 use crate::boundary;
-use crate::callback::UserPointer;
+use crate::callback::{self, UserPointer};
 use crate::experimental::{LIBRAFT_HOST_FAULT, LentBatch, libraft_batch};
 use crate::handle;
 
@@ -125,7 +127,7 @@ unsafe impl Sync for RequestObject {}
 struct Answer {
     reply: AnyReply,
     opened: Option<Opened>,
-    prepared: Option<Prepared>,
+    prepared: Option<Box<dyn SnapshotSaver>>,
     /// How many requests `evaluate` has answered, and their effect.
     evaluated: Option<(usize, Bytes)>,
     message: Option<String>,
@@ -213,8 +215,25 @@ impl RequestObject {
         self.info.get().map_or(std::ptr::null(), |info| &raw const *info)
     }
 
-    /// Answers the request, unless it was answered already.
-    pub fn complete(&self, code: i32) {
+    pub fn has_callback(&self) -> bool {
+        self.machine.has_callbacks
+    }
+
+    /// Calls the callback, and answers with its code.
+    pub fn run(&self) {
+        // It may have waited in a queue until the group has stopped.
+        if self.cancellation.is_cancelled() {
+            return self.abandon("the request was cancelled");
+        }
+        // SAFETY: `info` points into this request.
+        let code = callback::run(|| unsafe { self.machine.call(&*self.info(), self) });
+        if code != LIBRAFT_PENDING {
+            self.complete(code, MachineError::synchronous);
+        }
+    }
+
+    /// Answers the request, unless it was answered already. `amend` gets the error of a failure.
+    fn complete(&self, code: i32, amend: fn(MachineError) -> MachineError) {
         let Some(mut answer) = self.end() else { return };
         if code == LIBRAFT_OK {
             self.succeed(answer);
@@ -225,7 +244,7 @@ impl RequestObject {
                 LIBRAFT_HOST_FAULT => MachineError::host_fault(message),
                 _ => MachineError::new(message),
             };
-            answer.reply.fail(error);
+            answer.reply.fail(amend(error));
         }
     }
 
@@ -238,7 +257,7 @@ impl RequestObject {
             }
             return Err(boundary::invalid(why));
         }
-        self.complete(code);
+        self.complete(code, std::convert::identity);
         Ok(())
     }
 
@@ -269,8 +288,8 @@ impl RequestObject {
             AnyReply::Opened(reply) => reply.send(Ok(answer.opened.unwrap_or_default())),
             AnyReply::Applied(reply) => reply.send(Ok(self.results.finish())),
             AnyReply::Prepared(reply) => {
-                let nothing = || Prepared::new(self.machine.clone(), None);
-                reply.send(Ok(Box::new(answer.prepared.unwrap_or_else(nothing))));
+                let nothing = || Box::new(Prepared::new(self.machine.clone(), None)) as _;
+                reply.send(Ok(answer.prepared.unwrap_or_else(nothing)));
             }
             AnyReply::Queried(reply) => {
                 let answer = self.results.finish().pop().unwrap_or(Ok(Default::default()));
@@ -468,11 +487,23 @@ impl RequestObject {
         })
     }
 
+    /// Returns the code with which to answer.
+    pub fn set_forked(&self, forked: std::io::Result<ForkedSnapshot>) -> i32 {
+        let code = if forked.is_ok() { LIBRAFT_OK } else { Code::SaveFailed.number() };
+        if let Some(answer) = self.answer.lock().as_mut() {
+            match forked {
+                Ok(forked) => answer.prepared = Some(Box::new(forked)),
+                Err(error) => answer.message = Some(format!("cannot fork: {error}")),
+            }
+        }
+        code
+    }
+
     fn set_snapshot(&self, snapshot: *mut c_void) -> Result<()> {
         let replaced = self.amend(|answer| match answer.reply {
             AnyReply::Prepared(_) => {
                 let prepared = Prepared::new(self.machine.clone(), Some(snapshot));
-                Ok(answer.prepared.replace(prepared))
+                Ok(answer.prepared.replace(Box::new(prepared)))
             }
             _ => Err(Error::rejected(Code::Unsupported, "this is not a request to prepare")),
         })?;

@@ -162,6 +162,10 @@ impl WriterObject {
         WriterObject(Mutex::new(writer))
     }
 
+    pub fn flush(&self) -> Result<()> {
+        self.0.lock().flush().map_err(|error| stream_error(error, "write to the snapshot"))
+    }
+
     fn write(&self, data: &[u8]) -> Result<()> {
         let written = self.0.lock().write_all(data);
         written.map_err(|error| stream_error(error, "write to the snapshot"))

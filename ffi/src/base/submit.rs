@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use libraft::{Completion, Pending, ProposeOptions, Result};
 
-use super::{Call, Done, Reservation, Results};
-use super::{libraft_call, libraft_completion, libraft_completion_callback, libraft_queue};
+use super::{Call, Done, QueueObject, Reservation, Results, libraft_destroy_callback};
+use super::{libraft_call, libraft_completion_callback, libraft_queue};
 use crate::arena::{Arena, PointerArray};
 use crate::boundary::{self, Out};
-use crate::callback::{self, UserPointer};
+use crate::callback::{self, OwnedUserData, UserPointer};
 use crate::handle::{self, Lent};
 use crate::sanitizer;
 
@@ -29,7 +29,7 @@ pub struct libraft_call_options {
     /// run before the function that makes the call returns, and even inside it. That of a close, or
     /// of a call on an archive, runs on another thread, must not block, and may outlast a close.
     pub callback: libraft_completion_callback,
-    /// Gets the completion, in place of a callback.
+    /// Gets the completion. Its poll runs `callback`, or returns the completion if there is none.
     pub queue: *mut libraft_queue,
     /// Passed on with the completion.
     pub user_data: *mut c_void,
@@ -38,8 +38,9 @@ pub struct libraft_call_options {
     /// which saves a thread switch.
     pub quick: i32,
     pub reserved0: i32,
-    /// This field and those after it are only for libraft_group_propose and libraft_client_propose.
-    /// Other functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
+    /// The fields from here to `idempotent` are only for libraft_group_propose and
+    /// libraft_client_propose, and `expected_term` also for libraft_group_propose_batch. Other
+    /// functions fail with LIBRAFT_ERR_INVALID_ARGUMENT if one is set.
     ///
     /// Makes the call safe to repeat, from any process: an entry whose key the group knows is not
     /// applied, and its caller gets the first result. The same key with other bytes fails with
@@ -53,6 +54,9 @@ pub struct libraft_call_options {
     /// failovers until its timeout, and its entry is applied at most once.
     pub idempotent: i32,
     pub reserved1: i32,
+    /// Gets `user_data` in place of the completion, if `queue` is freed before it has delivered
+    /// that. It may run on any thread, and must not block.
+    pub abandon: libraft_destroy_callback,
 }
 
 /// The result of a call, which its getter downcasts.
@@ -102,18 +106,20 @@ fn erase<T: Send + 'static>(call: Pending<'_, T>) -> Pending<'_, Value> {
 /// The last arguments of a function that makes a call.
 pub struct Submission {
     timeout_ms: u64,
-    destination: Destination,
-    user_data: UserPointer,
+    /// `None` if the completion goes to no queue.
+    reservation: Option<Reservation>,
+    receiver: Receiver,
+    is_quick: bool,
     out: Out<*mut libraft_call>,
 }
 
-enum Destination {
-    Nowhere,
-    Callback { callback: Callback, is_quick: bool },
-    Queue(Reservation),
+/// What gets the completion of a call.
+#[derive(Clone, Copy)]
+pub struct Receiver {
+    callback: libraft_completion_callback,
+    abandon: libraft_destroy_callback,
+    pub user_data: UserPointer,
 }
-
-type Callback = unsafe extern "C" fn(*mut c_void, *const *const libraft_completion, usize);
 
 impl Submission {
     /// For a call with `count` completions.
@@ -130,7 +136,7 @@ impl Submission {
         if options != ProposeOptions::default() {
             return Err(boundary::invalid(
                 "`idempotency_key`, `idempotent` and `expected_term` of libraft_call_options are \
-                 only for libraft_group_propose and libraft_client_propose",
+                 only for proposals",
             ));
         }
         Ok(submission)
@@ -164,16 +170,34 @@ impl Submission {
             });
         }
         let is_quick = boundary::flag(how.quick, "quick")?;
-        let destination = match (how.callback, how.queue.is_null()) {
-            (None, true) => Destination::Nowhere,
-            (Some(callback), true) => Destination::Callback { callback, is_quick },
-            (None, false) => Destination::Queue(handle::get(how.queue)?.reserve(count)?),
-            (Some(_), false) => {
-                return Err(boundary::invalid("set `callback` or `queue`, not both"));
-            }
+        let reserve = || handle::get(how.queue)?.reserve(count);
+        let reservation = (!how.queue.is_null()).then(reserve).transpose()?;
+        let receiver = Receiver {
+            callback: how.callback,
+            abandon: how.abandon,
+            user_data: UserPointer(how.user_data),
         };
-        let user_data = UserPointer(how.user_data);
-        Ok((Submission { timeout_ms: how.timeout_ms, destination, user_data, out }, options))
+        Ok((
+            Submission { timeout_ms: how.timeout_ms, reservation, receiver, is_quick, out },
+            options,
+        ))
+    }
+
+    /// Makes the queue or the callback of `how` get the results of a call that has been made.
+    ///
+    /// # Safety
+    /// As [`call`].
+    pub unsafe fn for_later(how: *const libraft_call_options) -> Result<impl FnOnce(Results)> {
+        // SAFETY: the caller guarantees it.
+        let Submission { reservation, receiver, .. } =
+            unsafe { Submission::read(how, null_mut(), 0) }?;
+        let reservation = match (reservation, receiver.callback) {
+            (Some(reservation), _) => reservation,
+            // The call may complete on an event loop, where no callback may block.
+            (None, Some(_)) => QueueObject::of_process()?.reserve(0)?,
+            (None, None) => return Err(boundary::invalid("`how` needs a callback or a queue")),
+        };
+        Ok(move |results| reservation.deliver(receiver, Done { results, call: None }))
     }
 
     /// Makes a call whose result is its completions. This is the hot path: unless the program takes
@@ -203,7 +227,11 @@ impl Submission {
     }
 
     fn blocks(&self) -> bool {
-        matches!(self.destination, Destination::Nowhere) && !self.out.is_wanted()
+        !self.has_destination() && !self.out.is_wanted()
+    }
+
+    fn has_destination(&self) -> bool {
+        self.reservation.is_some() || self.receiver.callback.is_some()
     }
 
     fn start<T: Send + 'static>(
@@ -221,16 +249,17 @@ impl Submission {
             sanitizer::acquire();
             return convert(result).0.check();
         }
-        let Submission { destination, user_data, out, .. } = self;
+        let has_destination = self.has_destination();
+        let Submission { reservation, receiver, is_quick, out, .. } = self;
         let mut call = None;
         let mut lent = None;
         let mut owned = None;
         if has_getter || out.is_wanted() {
             let canceller;
             (pending, canceller) = pending.cancellable();
-            let call = call.insert(Arc::new(Call::new(canceller, user_data)));
+            let call = call.insert(Arc::new(Call::new(canceller, receiver.user_data)));
             // The completion has a handle of its own, so the program can free its one at any time.
-            if has_getter && !matches!(destination, Destination::Nowhere) {
+            if has_getter && has_destination {
                 lent = Some(Lent(handle::insert(call.clone())?));
             }
             if out.is_wanted() {
@@ -239,13 +268,18 @@ impl Submission {
             }
         }
         // A call with a handle may be ended on a thread for which no close waits.
-        let is_slow = matches!(destination, Destination::Callback { is_quick, .. } if call.is_some() || !is_quick);
+        let is_called = receiver.callback.is_some() && reservation.is_none();
+        let is_slow = is_called && (call.is_some() || !is_quick);
         let complete = move |result| {
             let (results, value) = convert(result);
             if let Some(call) = call {
                 call.complete(results.clone(), value);
             }
-            destination.deliver(user_data, Done { results, call: lent });
+            let done = Done { results, call: lent };
+            match reservation {
+                Some(reservation) => reservation.deliver(receiver, done),
+                None => _ = receiver.call(&done),
+            }
         };
         let submitted = if is_slow {
             pending.on_complete(complete)
@@ -260,13 +294,10 @@ impl Submission {
     }
 }
 
-impl Destination {
-    fn deliver(self, user_data: UserPointer, done: Done) {
-        let callback = match self {
-            Destination::Nowhere => return,
-            Destination::Queue(reservation) => return reservation.deliver(user_data, done),
-            Destination::Callback { callback, .. } => callback,
-        };
+impl Receiver {
+    /// Runs the callback. Returns false if there is none.
+    pub fn call(self, done: &Done) -> bool {
+        let Receiver { callback: Some(callback), user_data, .. } = self else { return false };
         let mut arena = Arena::default();
         let count = done.results.as_slice().len();
         let run = |completions| {
@@ -282,5 +313,10 @@ impl Destination {
             }
             _ => run(PointerArray::new(completions.collect()).as_ptr()),
         }
+        true
+    }
+
+    pub fn abandon(self) {
+        drop(OwnedUserData::new(self.user_data.get(), self.abandon));
     }
 }

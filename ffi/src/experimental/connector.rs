@@ -43,7 +43,8 @@ pub type libraft_connect_callback = Option<
 /// Creates a connector, which opens a node's connections to other nodes: for example through a
 /// proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
 /// them. See libraft_node_accept for the other end, and `docs/guides/connections.md`. Pass it in
-/// `extensions` of libraft_node_options, together with `credentials`.
+/// `extensions` of libraft_node_options, together with `credentials`. If its `listen_address` is
+/// "none", the node does not listen, and needs an `advertised_address`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn libraft_connector_open(
     callback: libraft_connect_callback,

@@ -85,7 +85,7 @@ pub unsafe extern "C" fn libraft_replica_set(
             let supplied = machine::adopt(machine).and_then(|machine| {
                 let options = boundary::read(options)?;
                 let machine = machine.into_machine(options.group_id)?;
-                Ok((options, Machine::deferred(machine)))
+                Ok((options, machine))
             });
             let result = supplied.as_ref().map(drop).map_err(Error::clone);
             let replica = handle::get(replica)?;

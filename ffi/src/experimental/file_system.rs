@@ -1,17 +1,18 @@
-//! File-system adaptors: a table of file operations that becomes a storage.
+//! File-system adaptors: a table of file operations that becomes a storage, or holds a log.
 
 use std::ffi::{CString, c_char, c_void};
 use std::io;
 use std::sync::Arc;
 
 use libraft::{Code, DirectoryStorage, Error, FileMode, FileSystemAdaptor};
+use libraft::{LogFileSystem, RandomAccessAdaptor};
 use libraft_shared::calls;
 
 use crate::base::error::libraft_error;
-use crate::base::libraft_destroy_callback;
 use crate::base::names::{NamesObject, libraft_names};
 use crate::base::request::libraft_request;
 use crate::base::storage::{libraft_storage, with_request};
+use crate::base::{Extension, libraft_destroy_callback, libraft_extension};
 use crate::boundary::{self, Out};
 use crate::callback::{self, OwnedUserData, UserPointer};
 use crate::handle;
@@ -20,6 +21,8 @@ use crate::handle;
 pub const LIBRAFT_FILE_READ: i32 = 0;
 /// Creates an empty file, to write it. No file has this name yet.
 pub const LIBRAFT_FILE_CREATE: i32 = 1;
+/// Opens an existing file, to read and write it at offsets. Only for a log.
+pub const LIBRAFT_FILE_UPDATE: i32 = 2;
 
 /// Opens a file, and sets `*file` to any value that identifies it. `mode` is one of
 /// LIBRAFT_FILE_.... After LIBRAFT_OK, `close` follows exactly once, whatever else fails. After any
@@ -57,6 +60,52 @@ pub type libraft_file_write_callback = Option<
         data: *const c_void,
         data_len: usize,
         count: *mut usize,
+    ) -> i32,
+>;
+
+/// Reads bytes from `offset` on into `buffer`, and sets `*count`. That may be less than `capacity`,
+/// but is 0 only at or beyond the end of the file.
+pub type libraft_file_read_at_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        file: *mut c_void,
+        buffer: *mut c_void,
+        capacity: usize,
+        offset: u64,
+        count: *mut usize,
+    ) -> i32,
+>;
+
+/// Writes all of `data` at `offset`, which is not beyond the end of the file.
+pub type libraft_file_write_at_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        file: *mut c_void,
+        data: *const c_void,
+        data_len: usize,
+        offset: u64,
+    ) -> i32,
+>;
+
+/// Sets `*size_bytes` to the length of a file.
+pub type libraft_file_size_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        file: *mut c_void,
+        size_bytes: *mut u64,
+    ) -> i32,
+>;
+
+/// Cuts a file to this length, which is at most its own.
+pub type libraft_file_truncate_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        file: *mut c_void,
+        size_bytes: u64,
     ) -> i32,
 >;
 
@@ -102,7 +151,8 @@ pub type libraft_path_callback = Option<
 >;
 
 /// A file system that the program implements, such as HDFS, an encrypting layer or RocksDB's Env: a
-/// table of callbacks. libraft_storage_open_file_system makes a storage of it.
+/// table of callbacks. libraft_storage_open_file_system makes a storage of it, which is what the
+/// rest of this comment describes. For a log, see libraft_log_file_system_open.
 ///
 /// To put an object, the library creates a temporary file, writes it from start to end, syncs it,
 /// closes it, and renames it. To get one, it reads the file from start to end. It never seeks, nor
@@ -130,12 +180,12 @@ pub struct libraft_file_system_adaptor {
     pub destroy: libraft_destroy_callback,
     /// Required.
     pub open: libraft_file_open_callback,
-    /// Required.
+    /// Required for a storage.
     pub read: libraft_file_read_callback,
-    /// Required.
+    /// Required for a storage.
     pub write: libraft_file_write_callback,
-    /// Required. Makes the content and the length of a written file survive a power cut. Only
-    /// `close` follows, so that may do it instead.
+    /// Required. Makes the content and the length of a written file survive a power cut. In a
+    /// storage only `close` follows, so that may do it instead.
     pub sync: libraft_file_callback,
     /// Required. Releases a file, also if it fails. An error fails the put or the get.
     pub close: libraft_file_callback,
@@ -154,6 +204,11 @@ pub struct libraft_file_system_adaptor {
     /// Deletes a folder only if it is empty: another node may just have put a file there. Errors
     /// are ignored. If NULL, removed backups leave empty folders.
     pub delete_folder: libraft_path_callback,
+    /// Required for a log, as are those after it.
+    pub read_at: libraft_file_read_at_callback,
+    pub write_at: libraft_file_write_at_callback,
+    pub size: libraft_file_size_callback,
+    pub truncate: libraft_file_truncate_callback,
 }
 
 /// Creates a storage for snapshots or backups in the folder `root` of the program's file system.
@@ -169,35 +224,57 @@ pub unsafe extern "C" fn libraft_storage_open_file_system(
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
         boundary::call(error, || {
-            // The first fields are read even if a later version's fields are refused, because
-            // `destroy` must run then too.
-            let (table, refused) = boundary::read_sized_leniently(adaptor)?;
-            let user_data = OwnedUserData::new(table.user_data, table.destroy);
+            let adaptor = ForeignFileSystem::adopt(adaptor)?;
             let out = Out::required(storage, "storage")?;
-            if let Some(refused) = refused {
-                return Err(refused);
-            }
-            check(&table)?;
-            let root = boundary::text(root, "root")?;
-            let storage = DirectoryStorage::on(ForeignFileSystem { table, user_data }, &root)?;
+            let table = &adaptor.table;
+            let required = [(table.read.is_some(), "read"), (table.write.is_some(), "write")];
+            callback::check_required("a file system", &required)?;
+            let storage = DirectoryStorage::on(adaptor, &boundary::text(root, "root")?)?;
             out.set(handle::insert(calls::Storage { inner: Arc::new(storage) })?);
             Ok(())
         })
     }
 }
 
-fn check(table: &libraft_file_system_adaptor) -> libraft::Result<()> {
-    let required = [
-        (table.open.is_some(), "open"),
-        (table.read.is_some(), "read"),
-        (table.write.is_some(), "write"),
-        (table.sync.is_some(), "sync"),
-        (table.close.is_some(), "close"),
-        (table.rename.is_some(), "rename"),
-        (table.list.is_some(), "list"),
-        (table.delete_file.is_some(), "delete_file"),
-    ];
-    callback::check_required("a file system", &required)
+/// Creates the option `log_file_system`: a node keeps its log in the folder `root` of the program's
+/// file system. Pass it in `extensions` of libraft_node_options, together with a checkpoint store,
+/// and also to the functions for stopped nodes. The folder must exist, durably, when the node
+/// opens. This function calls no callback but `destroy`, if it fails.
+///
+/// THE LOG HOLDS THE NODE'S VOTES, so the adaptor must keep the promises of
+/// `docs/guides/log-file-system.md`. The log creates a file with `open` and `close`, and then opens
+/// it with LIBRAFT_FILE_UPDATE. It calls `sync` any number of times, and neither `read` nor
+/// `write`. It renames and deletes open files, and may open a path twice.
+///
+/// Callbacks run on any thread of the node, without a time limit. They overlap, but not those for
+/// one open file. A failed `write_at` or `sync` of the journal takes the node out of service until
+/// it restarts. In a new file, LIBRAFT_ERR_NO_SPACE only makes it refuse proposals until there is
+/// space again.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn libraft_log_file_system_open(
+    adaptor: *const libraft_file_system_adaptor,
+    root: *const c_char,
+    file_system: *mut *mut libraft_extension,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let adaptor = ForeignFileSystem::adopt(adaptor)?;
+            let out = Out::required(file_system, "file_system")?;
+            let table = &adaptor.table;
+            let required = [
+                (table.read_at.is_some(), "read_at"),
+                (table.write_at.is_some(), "write_at"),
+                (table.size.is_some(), "size"),
+                (table.truncate.is_some(), "truncate"),
+            ];
+            callback::check_required("the file system of a log", &required)?;
+            let log = LogFileSystem::new(adaptor, &boundary::text(root, "root")?)?;
+            out.set(handle::insert(Extension::LogFileSystem(log))?);
+            Ok(())
+        })
+    }
 }
 
 /// The program's file system.
@@ -211,6 +288,30 @@ struct ForeignFileSystem {
 unsafe impl Send for ForeignFileSystem {}
 // SAFETY: as above.
 unsafe impl Sync for ForeignFileSystem {}
+
+impl ForeignFileSystem {
+    /// From here on, `destroy` runs exactly once.
+    ///
+    /// # Safety
+    /// `table` is as the crate's contract says.
+    unsafe fn adopt(table: *const libraft_file_system_adaptor) -> libraft::Result<Self> {
+        // The first fields are read even if a later version's fields are refused, because `destroy`
+        // must run then too. SAFETY: the caller guarantees it.
+        let (table, refused) = unsafe { boundary::read_sized_leniently(table) }?;
+        let user_data = OwnedUserData::new(table.user_data, table.destroy);
+        refused.map_or(Ok(()), Err)?;
+        let required = [
+            (table.open.is_some(), "open"),
+            (table.sync.is_some(), "sync"),
+            (table.close.is_some(), "close"),
+            (table.rename.is_some(), "rename"),
+            (table.list.is_some(), "list"),
+            (table.delete_file.is_some(), "delete_file"),
+        ];
+        callback::check_required("a file system", &required)?;
+        Ok(ForeignFileSystem { table, user_data })
+    }
+}
 
 /// Calls a callback with `user_data`, a request, and the other arguments. One that is NULL has
 /// nothing to do.
@@ -233,11 +334,8 @@ impl FileSystemAdaptor for ForeignFileSystem {
     type File = UserPointer;
 
     fn open(&self, path: &str, mode: FileMode) -> io::Result<UserPointer> {
-        let path = CString::new(path)?;
         let mode = if mode == FileMode::Read { LIBRAFT_FILE_READ } else { LIBRAFT_FILE_CREATE };
-        let mut file = std::ptr::null_mut();
-        call!(self.open(path.as_ptr(), mode, &raw mut file))?;
-        Ok(UserPointer(file))
+        open(self, path, mode)
     }
 
     fn read(&self, file: &mut UserPointer, buffer: &mut [u8]) -> io::Result<usize> {
@@ -294,6 +392,42 @@ impl FileSystemAdaptor for ForeignFileSystem {
         let path = CString::new(path)?;
         call!(self.delete_folder(path.as_ptr()))
     }
+}
+
+impl RandomAccessAdaptor for ForeignFileSystem {
+    fn open_for_update(&self, path: &str) -> io::Result<UserPointer> {
+        open(self, path, LIBRAFT_FILE_UPDATE)
+    }
+
+    fn read_at(&self, file: &mut UserPointer, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        let start = buffer.as_mut_ptr().cast();
+        let mut count = NO_COUNT;
+        call!(self.read_at(file.get(), start, buffer.len(), offset, &raw mut count))?;
+        Ok(count)
+    }
+
+    fn write_at(&self, file: &mut UserPointer, data: &[u8], offset: u64) -> io::Result<()> {
+        call!(self.write_at(file.get(), data.as_ptr().cast(), data.len(), offset))
+    }
+
+    fn size(&self, file: &mut UserPointer) -> io::Result<u64> {
+        let mut size_bytes = u64::MAX;
+        call!(self.size(file.get(), &raw mut size_bytes))?;
+        (size_bytes != u64::MAX)
+            .then_some(size_bytes)
+            .ok_or_else(|| io::Error::other("`size` has set no size"))
+    }
+
+    fn truncate(&self, file: &mut UserPointer, size_bytes: u64) -> io::Result<()> {
+        call!(self.truncate(file.get(), size_bytes))
+    }
+}
+
+fn open(adaptor: &ForeignFileSystem, path: &str, mode: i32) -> io::Result<UserPointer> {
+    let path = CString::new(path)?;
+    let mut file = std::ptr::null_mut();
+    call!(adaptor.open(path.as_ptr(), mode, &raw mut file))?;
+    Ok(UserPointer(file))
 }
 
 fn io_error(error: Error) -> io::Error {

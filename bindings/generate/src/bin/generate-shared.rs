@@ -118,7 +118,7 @@ fn names(interface: &Interface) -> String {
 fn options(interface: &Interface) -> String {
     let mut out = "use crate::{Argument, FromArgument, Options, Refusal};\n".to_string();
     for options in &interface.options {
-        let fields = options.fields.iter().filter(|field| !field.ty.is(&Type::CheckpointStore));
+        let fields = options.fields.iter().filter(|field| !field.ty.is(&Type::NativeOnly));
         let names: Vec<&str> = fields.map(|field| field.name.as_str()).collect();
         let arm = |name: &&str| format!("{name:?} => self.{name} = option.read()?,\n");
         let path = &options.path;

@@ -29,7 +29,9 @@ export interface NodeOptions {
   snapshotDirectory?: string | undefined;
   /**
    * The address to listen on, as `host:port` or `[ipv6]:port`. With port 0, the system chooses a
-   * free port. By default `127.0.0.1:0`.
+   * free port. With "none", the node does not listen. It then needs `connector` and
+   * `advertisedAddress`, and the program passes it the connections of its peers. By default
+   * `127.0.0.1:0`.
    */
   listenAddress?: string | undefined;
   /**
@@ -208,6 +210,7 @@ export const nodeOptionNames = [
   'snapshotCompression',
   'zone',
   'callbackStackBytes',
+  'logFileSystem',
 ];
 
 /**

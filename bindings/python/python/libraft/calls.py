@@ -79,7 +79,9 @@ class Node(idioms.NodeIdioms):
             snapshot_directory: The directory for snapshots, for example on another disk. By
                 default, snapshots are kept in the data directory.
             listen_address: The address to listen on, as `host:port` or `[ipv6]:port`. With port 0,
-                the system chooses a free port. By default `127.0.0.1:0`.
+                the system chooses a free port. With "none", the node does not listen. It then needs
+                `connector` and `advertised_address`, and the program passes it the connections of
+                its peers. By default `127.0.0.1:0`.
             advertised_address: The address that other nodes connect to, if it differs from the
                 address that this node listens on.
             tick_ms: The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks.

@@ -91,6 +91,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["listen_address", "listenAddress", "listenAddress"],
     ["lock_ttl_ms_max", "lockTtlMsMax", "lockTtlMax"],
     ["log_directory", "logDirectory", "logDirectory"],
+    ["log_file_system", "logFileSystem", "logFileSystem"],
     ["machine_version", "machineVersion", "machineVersion"],
     ["made_at_seconds", "madeAtSeconds", "madeAtSeconds"],
     ["match_index", "matchIndex", "matchIndex"],

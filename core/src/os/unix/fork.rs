@@ -220,7 +220,7 @@ fn file_id(descriptor: RawFd) -> Option<FileId> {
 }
 
 /// Visits all open descriptors, and possibly other numbers, without allocating memory.
-fn for_each_descriptor(visit: impl Fn(RawFd)) {
+pub(super) fn for_each_descriptor(visit: impl Fn(RawFd)) {
     /// Linux's default for `fs.nr_open`.
     const DESCRIPTORS_MAX: u64 = 1 << 20;
 
@@ -230,10 +230,13 @@ fn for_each_descriptor(visit: impl Fn(RawFd)) {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         if let Ok(folder) = open(c"/proc/self/fd", flags, Mode::empty()) {
             let mut buffer = [MaybeUninit::uninit(); 2048];
+            let own = folder.as_raw_fd();
             let mut entries = RawDir::new(folder, &mut buffer);
             while let Some(Ok(entry)) = entries.next() {
                 let name = entry.file_name().to_str().ok();
-                if let Some(descriptor) = name.and_then(|name| name.parse().ok()) {
+                if let Some(descriptor) = name.and_then(|name| name.parse().ok())
+                    && descriptor != own
+                {
                     visit(descriptor);
                 }
             }

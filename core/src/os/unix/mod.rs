@@ -1,5 +1,6 @@
 //! Linux and macOS.
 
+pub mod child;
 pub mod error;
 pub mod file;
 pub mod fork;

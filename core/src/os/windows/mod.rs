@@ -1,5 +1,6 @@
 //! Windows.
 
+pub mod child;
 pub mod error;
 pub mod file;
 pub mod fork;

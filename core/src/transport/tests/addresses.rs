@@ -289,7 +289,7 @@ fn bind_error(change: impl FnOnce(&mut TransportOptions)) -> crate::types::error
     let mut options = TransportOptions::new("orchard", identity(1));
     change(&mut options);
     match TcpSockets::bind(&mut options) {
-        Ok((sockets, _)) => panic!("it listens on {}", sockets.local_address()),
+        Ok(_) => panic!("it listens"),
         Err(error) => error,
     }
 }

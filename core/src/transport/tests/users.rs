@@ -48,7 +48,7 @@ fn node_for(user: impl Into<Option<PeerUser>>, change: impl FnOnce(&mut Transpor
     options.clients_max = 1;
     options.handshake_timeout_ms = TIMEOUT.as_millis() as u64;
     let (sockets, _) = TcpSockets::bind(options).unwrap();
-    node.local_address = sockets.local_address();
+    node.local_address = options.bound_address.unwrap();
     node.transport.sockets = Box::new(SocketsOfUser(sockets, user.into()));
     node
 }

@@ -8,6 +8,7 @@
 //! - *Endurance*: [`endurance`] writes many times the capacity of a log, and a [`plot`] shows
 //!   the resources used.
 
+mod adaptor;
 pub mod checker;
 pub mod crew;
 pub mod endurance;

@@ -14,6 +14,7 @@ use libraft::internals::log::{
 };
 use libraft::internals::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 
+use crate::adaptor::adapted;
 use crate::external_store::ExternalStore;
 
 const CLUSTER: &str = "storage";
@@ -47,8 +48,10 @@ impl Node {
     pub fn open(root: &Path, settings: Settings) -> Result<Node> {
         let incarnation = Uuid((u128::from(settings.seed) << 64 | 1).to_le_bytes());
         let directory = Directory::open(root, None, None, CLUSTER, NODE_ID, incarnation)?;
+        let real = FileSystem::new(directory.log_directory());
+        let is_adapted = std::env::var_os("LIBRAFT_LOG_ADAPTOR").is_some();
         let disk = Arc::new(TightDisk {
-            disk: FileSystem::new(directory.log_directory()),
+            disk: if is_adapted { adapted(real).open()? } else { Arc::new(real) },
             is_tight: AtomicBool::new(false),
             refuses_values: AtomicBool::new(false),
         });
@@ -99,7 +102,7 @@ impl Node {
 
 /// A disk that can pretend to be full, so that a test can make the log rewrite its checkpoint.
 pub struct TightDisk {
-    disk: FileSystem,
+    disk: Arc<dyn Disk>,
     is_tight: AtomicBool,
     refuses_values: AtomicBool,
 }

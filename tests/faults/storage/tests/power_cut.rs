@@ -2,7 +2,8 @@
 //!
 //! `LIBRAFT_POWER_CUTS=50000` sets the number of states to check, and
 //! `LIBRAFT_SEED=7` chooses them. `make test-storage` also runs this test with the checkpoint
-//! store of the RocksDB example instead of sled.
+//! store of the RocksDB example instead of sled, and then with `LIBRAFT_LOG_ADAPTOR=1`, which puts
+//! the log on a file-system adaptor.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};

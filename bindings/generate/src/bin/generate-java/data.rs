@@ -10,7 +10,7 @@ use crate::types;
 /// A builder. Its constructor takes the required options.
 pub fn options(of: &Struct) -> String {
     let class = &of.name;
-    let has_type = |it: &&Field| !it.ty.is(&Type::Connector) && !it.ty.is(&Type::CheckpointStore);
+    let has_type = |it: &&Field| !it.ty.is(&Type::Connector) && !it.ty.is(&Type::NativeOnly);
     let (required, optional): (Vec<_>, Vec<_>) =
         of.fields.iter().filter(has_type).partition(|it| it.is_required);
     let tags: Vec<_> = required.iter().copied().map(tag).collect();

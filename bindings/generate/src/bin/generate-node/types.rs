@@ -11,7 +11,7 @@ pub fn options(node: &Node) -> String {
         let text = node.type_comment(&options.text, options.part);
         out += &format!("\n{text}export interface {} {{\n", options.name);
         for field in &options.fields {
-            if matches!(present(&field.ty), Type::CheckpointStore | Type::Connector) {
+            if matches!(present(&field.ty), Type::NativeOnly | Type::Connector) {
                 continue;
             }
             let text = sentences(&[&field.text.spelled(node), &field.limits(["false", "true"])]);

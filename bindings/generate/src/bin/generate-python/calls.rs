@@ -216,7 +216,7 @@ impl Function {
     /// be positional.
     fn add_options(&mut self, name: &str, options: &Struct) {
         let mut names = Vec::new();
-        for field in options.fields.iter().filter(|field| !field.ty.is(&Type::CheckpointStore)) {
+        for field in options.fields.iter().filter(|field| !field.ty.is(&Type::NativeOnly)) {
             let is_main_list = matches!(options.name.as_str(), "Txn" | "GroupSpec")
                 && matches!(field.ty, Type::List(_));
             self.declare(declaration(field), field.is_required || is_main_list);

@@ -78,7 +78,7 @@ fn options(interface: &Interface) -> String {
 
 fn limits(field: &Field) -> String {
     let required = if field.is_required { "Required." } else { "" };
-    let languages = if field.ty.is(&Type::CheckpointStore) {
+    let languages = if field.ty.is(&Type::NativeOnly) {
         "Only in C, C++ and Rust."
     } else if field.ty.is(&Type::Connector) {
         "Only in Python, C, C++ and Rust."

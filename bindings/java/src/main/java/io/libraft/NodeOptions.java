@@ -40,7 +40,9 @@ public final class NodeOptions extends Options {
 
     /**
      * The address to listen on, as {@code host:port} or {@code [ipv6]:port}. With port 0, the
-     * system chooses a free port.
+     * system chooses a free port. With "none", the node does not listen. It then needs {@code
+     * connector} and {@code advertisedAddress}, and the program passes it the connections of
+     * its peers.
      *
      * @param listenAddress By default {@code 127.0.0.1:0}.
      * @return this
