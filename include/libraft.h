@@ -208,9 +208,10 @@
 // TUNING
 //
 // Options that few programs need are set by name, in a string of decimal numbers such as
-// "snapshot_entries=5000 retained_entries=0". libraft_node_tuning and libraft_group_tuning list
-// them. They are applied after the fields, and an unknown name is an error. A later version accepts
-// all of these names, but may ignore one that tunes a mechanism that it no longer has.
+// "snapshot_entries=5000 retained_entries=0". A duration or a size may have a unit, as in 30s, 7d or
+// 2GiB. libraft_node_tuning and libraft_group_tuning list the names. They are applied after the
+// fields, and an unknown name is an error. A later version accepts all of these names, but may
+// ignore one that tunes a mechanism that it no longer has.
 //
 //
 // OWNERSHIP
@@ -730,7 +731,8 @@
 //   the program may hold, and needs none. It may allocate memory.
 // - Of the library's handles it has only its request and its writer. It has no descriptor above 2,
 //   and blocks all signals. What it changes in memory is lost.
-// - It must answer before it returns. If it fails or the child dies, only that snapshot fails.
+// - It must answer before it returns. If it fails or the child dies, only that snapshot fails. So
+//   it does if the child writes less than 512 KiB in a minute, and has not finished.
 // - The library kills and reaps the child. The program gets SIGCHLD, and may reap it too.
 // - The pause of a fork grows with the memory of the process, and the pages that change meanwhile
 //   take memory twice.

@@ -108,8 +108,9 @@ class FileSystemAdaptor : public detail::Interface {
   /// Opens a file. Paths begin with the storage's root, and have `/` between their parts.
   virtual Result<std::unique_ptr<FileAdaptor>> open(const std::string &path, FileMode mode) = 0;
 
-  /// Renames a closed file within its folder, and replaces `to` if that exists. It must be atomic:
-  /// for readers, and after a power cut, `to` is either what it was or the new file.
+  /// Renames a file within its folder, and replaces `to` if that exists. It must be atomic: for
+  /// readers, and after a power cut, `to` is either what it was or the new file. Only a file of the
+  /// log may be open meanwhile.
   virtual Result<void> rename(const std::string &from, const std::string &to) = 0;
 
   /// The names directly in a folder, in any order, without `.` and `..`. That of a folder ends with

@@ -26,7 +26,8 @@ inline std::uint64_t wait_ms(Timeout time) noexcept {
 
 }  // namespace detail
 
-/// Above these limits, the calls that name a queue fail with Code::busy. Zero means the default.
+/// Above these limits, a call with a callback on the queue fails with Code::busy. A call that is
+/// awaited is bounded only by the limits of its node. Zero means the default.
 struct QueueOptions {
   /// How many callbacks of calls may be outstanding. Each entry of a batch counts. By default
   /// 65,536.

@@ -272,6 +272,7 @@ class SnapshotWriter : public Request<SnapshotWriter, Code::save_failed> {
 
  private:
   friend Request;
+  friend class ForkingStateMachine;
 
   Result<void> finish() { return output_ ? output_->flush() : Result<void>(); }
 
@@ -350,7 +351,7 @@ class SnapshotReader : public Request<SnapshotReader, Code::restore_failed> {
   /// hard-linked where possible, and copied otherwise. Either way they are the program's.
   Result<void> read_folder(const std::string &path) {
     if (input_) {
-      return recorded(Error(Code::invalid_argument, "`stream` reads ahead, so read a folder first"));
+      return recorded(Error(Code::invalid_argument, "`stream` reads ahead: read a folder first"));
     }
     return checked(libraft_snapshot_reader_read_folder, reader_, path.c_str());
   }

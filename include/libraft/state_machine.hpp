@@ -29,9 +29,9 @@ class AnyStateMachine : public detail::Interface {
   /// saves two wake-ups. Asked once, when the group is started.
   virtual bool quick() const noexcept { return false; }
 
-  /// If this is not null, Queue::poll calls the functions, apart from those that may overlap with
-  /// others, and the destructor. The state machine then cannot be quick, and the thread that polls
-  /// must not wait for a call of its group. Asked once, when the group is started.
+  /// If this is not null, Queue::poll calls the functions that never overlap. The others, and the
+  /// destructor, stay on threads of the library. The state machine then cannot be quick, and the
+  /// thread that polls must not wait for a call of its group. Asked once, at the group's start.
   virtual Queue *queue() const noexcept { return nullptr; }
 
   /// Must be true if restore_snapshot answers later. Such a restore cannot be repeated, so the
@@ -95,7 +95,7 @@ class StateMachine : public AnyStateMachine {
   Result<void> sync(SyncRequest &) final { return {}; }
   std::int32_t kind() const noexcept override { return LIBRAFT_MACHINE_IN_MEMORY; }
   Result<void *> prepare_any() final { return nullptr; }
-  Result<void> save_any(void *, SnapshotWriter &writer) final { return save_snapshot(writer); }
+  Result<void> save_any(void *, SnapshotWriter &writer) override { return save_snapshot(writer); }
   void release_any(void *) noexcept final {}
 };
 
@@ -104,6 +104,15 @@ class StateMachine : public AnyStateMachine {
 /// LIBRAFT_MACHINE_FORKING in libraft.h. Not on Windows.
 class ForkingStateMachine : public StateMachine {
   std::int32_t kind() const noexcept final { return LIBRAFT_MACHINE_FORKING; }
+  Result<void> save_any(void *, SnapshotWriter &writer) final {
+    output_->writer = writer.writer_;
+    writer.output_ = output_;
+    return save_snapshot(writer);
+  }
+
+  // Constructing a stream locks the global locale. So each child gets an unused copy of this one.
+  std::shared_ptr<detail::SnapshotOutput> output_ =
+      std::make_shared<detail::SnapshotOutput>(nullptr);
 };
 
 namespace detail {

@@ -33,7 +33,9 @@ class SnapshotStream : protected std::streambuf {
 
 class SnapshotOutput final : public SnapshotStream<std::ostream> {
  public:
-  explicit SnapshotOutput(libraft_snapshot_writer *writer) : writer_(writer) { (void)sync(); }
+  explicit SnapshotOutput(libraft_snapshot_writer *to) : writer(to) { (void)sync(); }
+
+  libraft_snapshot_writer *writer;
 
   /// Fails if anything that was put into the stream is not in the snapshot.
   Result<void> flush() {
@@ -47,7 +49,7 @@ class SnapshotOutput final : public SnapshotStream<std::ostream> {
   int sync() override {
     if (so_far_ && pptr() != pbase()) {
       const auto size = static_cast<std::size_t>(pptr() - pbase());
-      so_far_ = checked(libraft_snapshot_writer_write, writer_, pbase(), size);
+      so_far_ = checked(libraft_snapshot_writer_write, writer, pbase(), size);
     }
     setp(bytes_.data(), bytes_.data() + bytes_.size());
     return so_far_ ? 0 : -1;
@@ -59,13 +61,47 @@ class SnapshotOutput final : public SnapshotStream<std::ostream> {
     }
     return next == traits_type::eof() ? 0 : sputc(traits_type::to_char_type(next));
   }
+};
 
-  libraft_snapshot_writer *writer_;
+/// Also reads the `inf` and `nan` that a stream writes.
+class RealsInput final : public std::num_get<char> {
+  using State = std::ios_base::iostate;
+
+  template <typename Real>
+  iter_type read(iter_type at, iter_type end, std::ios_base &in, State &state, Real &real) const {
+    const bool is_negative = at != end && *at == '-';
+    std::advance(at, is_negative ? 1 : 0);
+    if (at != end && (*at == 'i' || *at == 'n')) {
+      std::string word;
+      for (; at != end && word.size() < 3; ++at) {
+        word += *at;
+      }
+      using Limits = std::numeric_limits<Real>;
+      real = word == "inf" ? Limits::infinity() : Limits::quiet_NaN();
+      state |= word == "inf" || word == "nan" ? State() : std::ios_base::failbit;
+    } else {
+      at = num_get::do_get(at, end, in, state, real);
+    }
+    real = is_negative ? -real : real;
+    return at;
+  }
+
+  using num_get::do_get;
+  iter_type do_get(iter_type at, iter_type end, std::ios_base &in, State &state,
+                   float &real) const override {
+    return read(at, end, in, state, real);
+  }
+  iter_type do_get(iter_type at, iter_type end, std::ios_base &in, State &state,
+                   double &real) const override {
+    return read(at, end, in, state, real);
+  }
 };
 
 class SnapshotInput final : public SnapshotStream<std::istream> {
  public:
-  explicit SnapshotInput(libraft_snapshot_reader *reader) : reader_(reader) {}
+  explicit SnapshotInput(libraft_snapshot_reader *reader) : reader_(reader) {
+    stream.imbue(std::locale(std::locale::classic(), new RealsInput));
+  }
 
   /// Takes up to `capacity` of the bytes that were read ahead.
   std::size_t take(char *to, std::size_t capacity) {
@@ -88,7 +124,8 @@ class SnapshotInput final : public SnapshotStream<std::istream> {
   int_type underflow() override {
     std::size_t count = 0;
     if (so_far_) {
-      so_far_ = checked(libraft_snapshot_reader_read, reader_, bytes_.data(), bytes_.size(), &count);
+      so_far_ =
+          checked(libraft_snapshot_reader_read, reader_, bytes_.data(), bytes_.size(), &count);
     }
     setg(bytes_.data(), bytes_.data(), bytes_.data() + count);
     return count == 0 ? traits_type::eof() : traits_type::to_int_type(bytes_[0]);

@@ -3,6 +3,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <bit>
+#include <cmath>
 #include <csignal>
 #include <thread>
 
@@ -96,6 +98,22 @@ TEST_CASE("a stream needs no flush, and keeps its order with the other writes an
   }));
 }
 
+TEST_CASE("a stream reads every double that it has written") {
+  const std::array reals{-HUGE_VAL, HUGE_VAL, -0.0, 5e-324, -1.5, std::nan(""), -std::nan("")};
+  const auto save = [&](SnapshotWriter &writer) {
+    for (const double real : reals) writer.stream() << ' ' << real;
+    return Result<void>();
+  };
+  ok(save_and_restore(save, [&](SnapshotReader &reader) {
+    for (const double real : reals) {
+      double read = 7;
+      reader.stream() >> read;
+      CHECK(std::bit_cast<std::uint64_t>(read) == std::bit_cast<std::uint64_t>(real));
+    }
+    return Result<void>();
+  }));
+}
+
 TEST_CASE("a stream that has failed fails its request") {
   const auto save = [](SnapshotWriter &writer) { return writer.write("no number"); };
   const Result<void> restored = save_and_restore(save, [](SnapshotReader &reader) {
@@ -133,6 +151,21 @@ TEST_CASE("a forked child saves the state of its moment, while entries are appli
   const ForkingWorld world(folder);
   CHECK((world.machine->restored == large + "wait"));
   CHECK((world.machine->state == large + "waitmore"));
+}
+
+TEST_CASE("the stream of a child needs no lock of the global locale") {
+  const std::locale before = std::locale::global(std::locale("C.UTF-8"));
+  {
+    const std::jthread locker([](const std::stop_token &stop) {
+      while (!stop.stop_requested()) (void)std::locale();
+    });
+    ForkingWorld world(fresh_directory());
+    for (int round = 0; round < 30; round++) {
+      done(world.group.propose("a"));
+      done(world.group.take_snapshot());
+    }
+  }
+  std::locale::global(before);
 }
 
 TEST_CASE("a child that fails, dies or hangs costs only its snapshot, and is reaped") {

@@ -19,8 +19,12 @@ use crate::handle;
 const SAVED: u64 = 0;
 const FAILED: u64 = u64::MAX;
 const BUFFER_BYTES: usize = 256 << 10;
-const DIED: &str = "the forked child has died in `save_snapshot`: it may have crashed, or was killed \
-                    for lack of memory";
+const DIED: &str = "the forked child has died in `save_snapshot`: it may have crashed, or was \
+                    killed for lack of memory";
+const STUCK: &str = "the forked child is stuck in `save_snapshot`: it may wait for a lock that \
+                     another thread held at the fork";
+/// A minute of reads that time out. A pause of the whole process does not count.
+const SILENT_READS_MAX: u32 = 600;
 
 pub struct ForkedSnapshot(Child);
 
@@ -46,7 +50,9 @@ impl ForkedSnapshot {
         let mut child = BufReader::with_capacity(BUFFER_BYTES, FromChild { socket, cancellation });
         loop {
             let mut length = [0; 8];
-            child.read_exact(&mut length).map_err(|_| MachineError::new(DIED))?;
+            child.read_exact(&mut length).map_err(|error| {
+                MachineError::new(if error.kind() == ErrorKind::TimedOut { STUCK } else { DIED })
+            })?;
             match u64::from_le_bytes(length) {
                 SAVED => return Ok(()),
                 FAILED => return Err(MachineError::new(io::read_to_string(child)?)),
@@ -63,7 +69,7 @@ impl SnapshotSaver for ForkedSnapshot {
     }
 }
 
-/// Waits for the child until the save is cancelled.
+/// Waits for the child until the save is cancelled, or the child is stuck.
 struct FromChild<'a> {
     socket: &'a File,
     cancellation: &'a Cancellation,
@@ -71,7 +77,7 @@ struct FromChild<'a> {
 
 impl Read for FromChild<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
+        for _ in 0..SILENT_READS_MAX {
             match self.socket.read(buffer) {
                 Err(error)
                     if error.kind() == ErrorKind::WouldBlock
@@ -79,6 +85,7 @@ impl Read for FromChild<'_> {
                 read => return read,
             }
         }
+        Err(io::Error::new(ErrorKind::TimedOut, STUCK))
     }
 }
 
@@ -138,5 +145,22 @@ impl Write for Pieces {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    #[test]
+    fn a_silent_child_is_given_up() {
+        let (near, _far) = UnixStream::pair().unwrap();
+        near.set_nonblocking(true).unwrap();
+        let socket = File::from(OwnedFd::from(near));
+        let mut child = FromChild { socket: &socket, cancellation: &Cancellation::default() };
+        assert_eq!(child.read(&mut [0]).unwrap_err().to_string(), STUCK);
     }
 }

@@ -51,7 +51,8 @@ pub const LIBRAFT_MACHINE_ON_DISK: i32 = 2;
 ///   the program may hold, and needs none. It may allocate memory.
 /// - Of the library's handles it has only its request and its writer. It has no descriptor above 2,
 ///   and blocks all signals. What it changes in memory is lost.
-/// - It must answer before it returns. If it fails or the child dies, only that snapshot fails.
+/// - It must answer before it returns. If it fails or the child dies, only that snapshot fails. So
+///   it does if the child writes less than 512 KiB in a minute, and has not finished.
 /// - The library kills and reaps the child. The program gets SIGCHLD, and may reap it too.
 /// - The pause of a fork grows with the memory of the process, and the pages that change meanwhile
 ///   take memory twice.
