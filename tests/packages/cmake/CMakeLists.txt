@@ -4,7 +4,7 @@ project(consumer C CXX)
 set(CMAKE_CXX_STANDARD 23)
 
 include(FetchContent)
-FetchContent_Declare(libraft SOURCE_DIR "${PROJECT_SOURCE_DIR}/../../..")
+FetchContent_Declare(libraft GIT_REPOSITORY "${URL}" GIT_TAG main)
 FetchContent_MakeAvailable(libraft)
 
 enable_testing()
