@@ -14,12 +14,14 @@ import threading
 import traceback
 
 import libraft
-from node import DIARY, LEDGER, STORE, TENANT, Diary
+from libraft.sqlite import DatabaseClient
+from node import DIARY, LEDGER, STORE, TABLE, TENANT, Diary
 
 # A node that misses as many needs a snapshot.
 WRITES_PER_STEP = 250
 changed = threading.Condition()
-outcomes = {it: {"acknowledged": [], "rejected": []} for it in (STORE, LEDGER, DIARY, TENANT)}
+GROUPS = (STORE, LEDGER, DIARY, TABLE, TENANT)
+outcomes = {it: {"acknowledged": [], "rejected": []} for it in GROUPS}
 watched = set()
 
 
@@ -62,6 +64,7 @@ def main():
         (write, STORE, lambda text: store.put(text, "")),
         (write, LEDGER, lambda text: client.propose(LEDGER, text)),
         (write, DIARY, libraft.proxy(Diary, client, DIARY).add),
+        (write, TABLE, DatabaseClient(client, TABLE).propose),
         (write, TENANT, lambda text: client.propose(TENANT, text)),
     ]:
         threading.Thread(target=target, args=arguments, daemon=True).start()

@@ -1,4 +1,4 @@
-"""A node with a store, a state machine on disk and a catalog. It runs on either release.
+"""A node with a store, a state on disk, an object, SQLite and a catalog, on either release.
 
 node.py NODE_ID FOLDER ARCHIVE ADDRESS...
 """
@@ -13,8 +13,9 @@ import tempfile
 from pathlib import Path
 
 import libraft
+from libraft.sqlite import Database, SqliteStateMachine
 
-CATALOG, STORE, LEDGER, DIARY, TENANT = 1, 2, 3, 4, 10
+CATALOG, STORE, LEDGER, DIARY, TABLE, TENANT = 1, 2, 3, 4, 5, 10
 IS_NEWER = hasattr(libraft, "Evaluation")
 # A member that is down for a moment needs a snapshot.
 SHORT_LOG = {"snapshot_entries": 100, "retained_entries": 10}
@@ -105,6 +106,15 @@ class Diary:
         return self.texts
 
 
+class Table(SqliteStateMachine):
+    """The commands, in libraft.sqlite."""
+
+    schema = "CREATE TABLE texts(text)"
+
+    def execute(self, connection, command):
+        connection.execute("INSERT INTO texts VALUES (?)", [command])
+
+
 class Tenants(libraft.GroupFactory):
     def start(self, group):
         return Tenant(), {**SHORT_LOG, "machine_version": int(IS_NEWER)}
@@ -133,6 +143,8 @@ def main():
         node.start_store(STORE, **shared, **SHORT_LOG)
         node.start_group(LEDGER, Ledger(folder), **shared, **SHORT_LOG)
         node.start_group(DIARY, libraft.ObjectStateMachine(Diary()), **shared, **SHORT_LOG)
+        table = Table(folder / "table.db")
+        Database(node.start_group(TABLE, table, **shared, **SHORT_LOG), table)
         signal.sigwait([signal.SIGTERM])
 
 

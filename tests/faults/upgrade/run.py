@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import libraft
-from node import CATALOG, DIARY, LEDGER, STORE, TENANT, Diary
+from libraft.sqlite import DatabaseClient
+from node import CATALOG, DIARY, LEDGER, STORE, TABLE, TENANT, Diary
 
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "rig"))
@@ -81,7 +82,7 @@ class Site:
         def levels():
             return {group_id: it["feature_level"] for group_id, it in self.groups(member).items()}
 
-        wanted = dict.fromkeys((CATALOG, STORE, LEDGER, DIARY, TENANT), level)
+        wanted = dict.fromkeys((CATALOG, STORE, LEDGER, DIARY, TABLE, TENANT), level)
         wait_for(f"feature level {level}", lambda: levels() == wanted)
 
     def check(self, outcomes):
@@ -91,6 +92,8 @@ class Site:
             with libraft.Client.attach(directory) as client:
                 found = {it: json.loads(client.query(it, b"").value) for it in (LEDGER, TENANT)}
                 found[DIARY] = libraft.proxy(Diary, client, DIARY).read()
+                rows = DatabaseClient(client, TABLE).query("SELECT text FROM texts")
+                found[TABLE] = [text for (text,) in rows]
             with libraft.Store.attach(directory, STORE) as store:
                 found[STORE] = [item.key.decode() for item in store.range(prefix="")]
             for group, texts in found.items():
@@ -195,7 +198,7 @@ def upgrade(site):
     def refused_count():
         return site.raftctl(third, "health").stdout.count("this node is too old for the group")
 
-    third.wait_for("the refusals", lambda: refused_count() == 4)
+    third.wait_for("the refusals", lambda: refused_count() == 5)
     third.kill()
     site.start(third, NEW)
     site.until(third, "ready")
