@@ -8,6 +8,27 @@
 #     --from-literal=AWS_SECRET_ACCESS_KEY=...
 #   kubectl apply -f kubernetes.yml
 
+# The settings that all pods share. A pod reads them when it starts.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kv
+data:
+  kv.toml: |
+    cluster = "kv"
+    listen_address = "0.0.0.0:7001"
+    cluster_key_file = "/etc/kv/cluster-key"
+    clients_max = 1000
+    log_format = "json"
+    # This port has no authentication.
+    http_address = "0.0.0.0:7002"
+    # Every point of the last 7 days, and one of each of 30 days.
+    backup_retention_ms = "7d"
+    retained_backup_days = 30
+    # To encrypt the archive, add the output of `raftctl backup-key` to the secret as backup-key,
+    # and keep a copy elsewhere.
+    # backup_key_file = "/etc/kv/backup-key"
+---
 # Gives each pod the name that the other members and the clients dial.
 apiVersion: v1
 kind: Service
@@ -80,26 +101,16 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kv
-          image: raftctl:1.0.0-rc.2
+          image: raftctl:1.0.0-rc.3
           # No shell in between, so that it receives SIGTERM, and SIGHUP as process 1.
           command: [raftctl, serve]
           args:
-            - --cluster=kv
+            - --config=/etc/kv-config/kv.toml
             - --node-id=$(NODE_ID)
             # All members, at every start. An emptied pod rejoins, and cannot form a second group.
             - --members=1=kv-1.$(DOMAIN):7001,2=kv-2.$(DOMAIN):7001,3=kv-3.$(DOMAIN):7001
-            - --listen-address=0.0.0.0:7001
             - --advertised-address=kv-$(NODE_ID).$(DOMAIN):7001
-            - --cluster-key-file=/etc/kv/cluster-key
-            - --option=clients_max=1000
-            # This port has no authentication.
-            - --http-address=0.0.0.0:7002
-            # To encrypt the archive, add the output of `raftctl backup-key` to the secret as
-            # backup-key, keep a copy elsewhere, and pass --backup-key-file=/etc/kv/backup-key.
             - --backup-to=$(ARCHIVE)
-            # Every point of the last 7 days, and one of each of 30 days.
-            - --option=backup_retention_ms=604800000
-            - --option=retained_backup_days=30
           envFrom:
             - secretRef: {name: kv-bucket}
           env:
@@ -143,11 +154,13 @@ spec:
             - {name: data, mountPath: /var/lib/kv}
             # Unlike a variable, the file follows changes of the secret.
             - {name: keys, mountPath: /etc/kv, readOnly: true}
+            - {name: config, mountPath: /etc/kv-config, readOnly: true}
             # Some commands of raftctl need it.
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: keys
           secret: {secretName: kv, defaultMode: 0440}
+        - {name: config, configMap: {name: kv}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     # The default storage class must be a disk that honours syncs, not a network file system.

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::ask::{ask, each_group, submit};
 use crate::catalog::client::{CatalogClient, is_on};
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::target::NodeTarget;
 use crate::text::{print_table, shown};
@@ -17,7 +18,9 @@ use crate::text::{print_table, shown};
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub fn drain(target: &NodeTarget, timeout: Option<Duration>) -> CliResult<()> {
+    let progress = Progress::waiting("draining");
     ask(&target.via, ControlRequest::Drain(timeout.unwrap_or(DRAIN_TIMEOUT)))?;
+    drop(progress);
     if target.json {
         println!("{{}}");
     } else {

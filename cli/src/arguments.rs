@@ -19,7 +19,8 @@ use crate::text::positive_seconds;
 ///
 /// Most commands connect to a running node: specify its data directory with --directory after the
 /// command, or once with the variable LIBRAFT_DIRECTORY. From another host, use --endpoints. Any
-/// node of a group will do. Changes are forwarded to the leader.
+/// node of a group will do. Changes are forwarded to the leader. A duration or a size may have a
+/// unit, as in 30s, 7d or 2GiB.
 #[derive(Parser)]
 #[command(name = "raftctl", version, infer_subcommands = true)]
 #[command(after_help = "Examples:
@@ -89,8 +90,8 @@ pub enum CliCommand {
         #[command(flatten)]
         target: NodeTarget,
         /// The refresh interval
-        #[arg(long, default_value_t = 1.0)]
-        seconds: f64,
+        #[arg(long, default_value = "1", value_parser = positive_seconds)]
+        seconds: Duration,
         /// The number of refreshes; 0 means until Ctrl-C
         #[arg(long, default_value_t = 0)]
         times: u64,
@@ -342,7 +343,7 @@ pub struct BenchOptions {
     #[arg(long, value_delimiter = ',', value_name = "KINDS")]
     pub rows: Vec<BenchRows>,
     /// The proposal sizes in bytes, in place of those of each kind of rows
-    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..=8 << 20))]
+    #[arg(long, value_delimiter = ',', value_parser = proposal_bytes)]
     pub sizes: Vec<u64>,
     /// How many proposals are in flight, in place of the numbers of each kind of rows
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
@@ -395,8 +396,13 @@ fn three_journals_mib() -> u64 {
     (3 * options.segment_bytes * options.segments_max) >> 20
 }
 
+fn proposal_bytes(text: &str) -> Result<u64, String> {
+    let allowed = Some(crate::text::bytes(text)?).filter(|bytes| (1..=8 << 20).contains(bytes));
+    allowed.ok_or_else(|| "must be from 1 to 8MiB".to_string())
+}
+
 fn seconds(text: &str) -> Result<f64, String> {
-    let seconds: Option<f64> = text.parse().ok();
+    let seconds = positive_seconds(text).ok().map(|length| length.as_secs_f64());
     let allowed = seconds.filter(|seconds| (0.01..=3600.0).contains(seconds));
     allowed.ok_or_else(|| "must be from 0.01 to 3600".to_string())
 }

@@ -8,6 +8,7 @@ use libraft::{Change, Health, NodeStatus, Store};
 use serde_json::json;
 
 use crate::failure::{NodeError, unexpected};
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::target::{GroupTarget, NodeTarget};
 use crate::text::listed;
@@ -24,6 +25,7 @@ pub fn ask_leader(via: &Via, group_id: u64, command: GroupCommand) -> CliResult<
 
 /// Makes a membership change, and waits until it is in effect.
 pub fn submit(via: &Via, group_id: u64, steps: &[Change]) -> CliResult<ControlAnswer> {
+    let _progress = Progress::waiting("changing the members");
     ask(via, ControlRequest::Change { group_id, steps: steps.to_vec() })
 }
 

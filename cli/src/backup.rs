@@ -16,6 +16,7 @@ use crate::backups::json_of;
 use crate::batch;
 use crate::catalog::client::CatalogClient;
 use crate::failure::{CheckResult, NodeError, unexpected};
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::status::absolute;
 use crate::target::{GroupTarget, NodeTarget};
@@ -26,7 +27,9 @@ use crate::via::{Via, session};
 const CONCURRENCY: usize = 4;
 
 pub fn snapshot(group: &GroupTarget) -> CliResult<()> {
+    let progress = Progress::waiting("taking a snapshot");
     let taken = ask(&group.target.via, ControlRequest::Snapshot(group_id(group)?))?;
+    drop(progress);
     print_entry(&group.target, taken, |index| format!("the state at index {index} is saved"))
 }
 
@@ -180,6 +183,7 @@ fn survey(via: &Via, session: &ControlSession) -> CliResult<ReplicaSurvey> {
 }
 
 fn back_up(session: &ControlSession, request: ControlRequest) -> libraft::Result<Backup> {
+    let _progress = Progress::waiting("backing up");
     match session.ask(request)? {
         ControlAnswer::Backup(backup) => Ok(backup),
         _ => Err(unexpected()),

@@ -1,7 +1,6 @@
 //! `raftctl backups`: lists, verifies and removes the backups in a directory, or in the `backup_to`
 //! of a running node.
 
-use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,6 +15,7 @@ use crate::ask::{group_id, view};
 use crate::catalog::client::CatalogClient;
 use crate::failure::{CheckResult, NodeError, unexpected};
 use crate::keys::BackupKeyArguments;
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::target::{GroupTarget, NodeTarget};
 use crate::text::{confirm, escaped, explain, print_table, shown, size, utc};
@@ -314,16 +314,17 @@ fn gaps(archive: Archive) -> CliResult<Vec<(u64, u64, u64)>> {
 }
 
 fn verify(target: &ArchiveTarget) -> CliResult<()> {
-    let mut progress = ProgressBar::default();
+    let progress = Progress::of_bytes();
     let mut bytes = 0;
     let storage = target.open()?;
     let keys = target.keys.keys()?;
     let archive = Archive::new(&*storage).with_keys(&keys);
     let damage = archive.verify(&mut |read, all| {
         bytes = read;
-        progress.show(read, all);
+        progress.set_length(all);
+        progress.set_position(read);
     })?;
-    progress.end();
+    drop(progress);
     let gaps = gaps(archive)?;
     for (id, from, to) in &gaps {
         explain(
@@ -386,29 +387,4 @@ pub fn json_of(backup: &Backup) -> Value {
     json["cluster"] = shown(&backup.cluster).into();
     json["data"] = escaped(&backup.data).into();
     json
-}
-
-/// A progress indicator for a terminal.
-#[derive(Default)]
-struct ProgressBar {
-    shown: Option<u64>,
-}
-
-impl ProgressBar {
-    fn show(&mut self, done: u64, all: u64) {
-        let percent = done.saturating_mul(100) / all.max(1);
-        if self.shown == Some(percent) || !std::io::stderr().is_terminal() {
-            return;
-        }
-        self.shown = Some(percent);
-        let bar = "#".repeat(percent as usize / 4);
-        eprint!("\r[{bar:<25}] {percent:>3}% read");
-        let _ = std::io::stderr().flush();
-    }
-
-    fn end(&self) {
-        if self.shown.is_some() {
-            eprintln!();
-        }
-    }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
 
+use crate::progress::Progress;
 use crate::result::CliResult;
 
 /// Calls `work` for each item, and `ended` with each result. Once that breaks, the work that has
@@ -44,12 +45,14 @@ pub fn with_progress<T: Sync>(
     group_id: impl Fn(&T) -> u64,
     work: impl Fn(&T) -> Result<String, String> + Sync,
 ) -> CliResult<BTreeMap<u64, String>> {
+    let progress = Progress::of_groups(items.len());
     let mut ended = 0;
     let mut failures = BTreeMap::new();
     run(items, concurrency, work, |item, result| {
         ended += 1;
         let (Ok(end) | Err(end)) = &result;
-        eprintln!("[{ended}/{}] group {}: {end}", items.len(), group_id(item));
+        progress.suspend(|| eprintln!("[{ended}/{}] group {}: {end}", items.len(), group_id(item)));
+        progress.inc(1);
         failures.extend(result.err().map(|why| (group_id(item), why)));
         ControlFlow::Continue(())
     })?;

@@ -5,7 +5,7 @@ use clap::{Command, CommandFactory};
 use crate::arguments::Arguments;
 
 /// The commands under each heading, in this order.
-const SECTIONS: [(&str, &[&str]); 10] = [
+const SECTIONS: [(&str, &[&str]); 11] = [
     ("Look at a node", &["status", "health", "ready", "members", "top", "events", "metrics"]),
     ("Change the members", &["add", "promote", "remove", "replace", "set-address"]),
     ("Maintain a group", &["transfer", "drain", "undrain", "snapshot", "skip"]),
@@ -13,7 +13,8 @@ const SECTIONS: [(&str, &[&str]); 10] = [
         "Use a catalog",
         &["groups", "create", "move", "set-members", "rebalance", "retire", "delete-group"],
     ),
-    ("Use a store", &["get", "put", "delete", "watch", "lock", "leases", "revoke-lease", "store"]),
+    ("Use a store", &["get", "put", "delete", "watch", "lock", "leases", "revoke-lease"]),
+    ("Maintain a store", &["store", "export", "import", "defrag"]),
     ("Use a replicated object", &["call"]),
     ("Run a node", &["serve"]),
     ("Back up and restore", &["backup", "backups", "restore", "start-empty"]),

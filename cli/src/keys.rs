@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use libraft::internals::security::saved_text;
 use libraft::{BackupKey, ClientRole};
+use libraft_shared::units;
 
 use crate::result::CliResult;
 
@@ -13,11 +14,11 @@ pub const KEY_VARIABLE: &str = "LIBRAFT_CLUSTER_KEY";
 const BACKUP_KEY_VARIABLE: &str = "LIBRAFT_BACKUP_KEY";
 
 /// A command line never has the key, since other users can read it.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub struct ClusterKeyArguments {
     /// A file with the key of the cluster, or with several during a rotation
     #[arg(long, value_name = "FILE")]
-    cluster_key_file: Option<PathBuf>,
+    pub cluster_key_file: Option<PathBuf>,
 }
 
 impl ClusterKeyArguments {
@@ -30,11 +31,11 @@ impl ClusterKeyArguments {
     }
 }
 
-#[derive(Args)]
+#[derive(Args, Default)]
 pub struct BackupKeyArguments {
     /// A file with the key of the backups, and older ones; or else the variable LIBRAFT_BACKUP_KEY
     #[arg(long, value_name = "FILE")]
-    backup_key_file: Option<PathBuf>,
+    pub backup_key_file: Option<PathBuf>,
 }
 
 impl BackupKeyArguments {
@@ -88,8 +89,8 @@ pub struct ClientKeyArguments {
     #[arg(long)]
     role: ClientRole,
     /// For how long the key is valid
-    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..))]
-    days: u32,
+    #[arg(long, default_value = "365", value_parser = validity)]
+    days: Duration,
     #[command(flatten)]
     cluster_keys: ClusterKeyArguments,
 }
@@ -99,7 +100,13 @@ pub fn derive(
 ) -> CliResult<()> {
     let missing = || format!("give the cluster key in {KEY_VARIABLE}, or with --cluster-key-file");
     let cluster_key = cluster_keys.read()?.ok_or_else(missing)?;
-    let valid_for = Duration::from_secs(u64::from(*days) * 86_400);
-    println!("{}", libraft::generate_client_key(&cluster_key, cluster, name, *role, valid_for)?);
+    println!("{}", libraft::generate_client_key(&cluster_key, cluster, name, *role, *days)?);
     Ok(())
+}
+
+/// A bare number is days.
+fn validity(text: &str) -> Result<Duration, &'static str> {
+    let days = text.parse::<u32>().map(|days| Duration::from_secs(u64::from(days) * 86_400));
+    let length = days.ok().or_else(|| units::duration(text)).filter(|length| !length.is_zero());
+    length.ok_or("must be a number of days, or a duration such as 12h or 90d")
 }

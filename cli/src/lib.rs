@@ -34,6 +34,7 @@ mod members;
 mod metrics;
 mod os;
 mod program;
+mod progress;
 mod recover;
 #[cfg(test)]
 mod reference;

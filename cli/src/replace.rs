@@ -4,7 +4,6 @@
 //! command can be repeated after an error or an interruption.
 
 use std::collections::BTreeSet;
-use std::io::IsTerminal;
 use std::ops::ControlFlow;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,6 +19,7 @@ use crate::batch;
 use crate::catalog::client::{CatalogClient, is_on};
 use crate::failure::NodeError;
 use crate::members::{self, has_voters_place, members_of, replacement};
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
 use crate::text::some_of;
@@ -311,22 +311,17 @@ impl<'a> ReplacePlan<'a> {
         let mut done = 0;
         let mut failures = Vec::new();
         let count = items.len();
-        let shows_progress = std::io::stderr().is_terminal() && count > 0;
+        let progress = Progress::of_groups(count);
         batch::run(items, self.concurrency, work, |_, result| {
             done += usize::from(result.is_ok());
             failures.extend(result.err());
-            if shows_progress {
-                eprint!("\r{done} of {count} groups");
-            }
+            progress.set_position(done as u64);
             if failures.len() < FAILURES_MAX {
                 ControlFlow::Continue(())
             } else {
                 ControlFlow::Break(())
             }
         })?;
-        if shows_progress {
-            eprintln!();
-        }
         failures.first().map_or(Ok(()), |error| {
             Err(format!("{error}. {done} of {count} groups are done").into())
         })

@@ -1,14 +1,13 @@
 //! `raftctl inspect`, `verify`, `forget-group` and `lift-mark`: work on the directory of a stopped
 //! node.
 
-use std::io::IsTerminal;
-
 use libraft::NodeOptions;
 use libraft::stopped::{ReadOnlyNode, StoppedGroup, StoppedNode};
 use serde_json::{Value, json};
 
 use crate::failure::CheckResult;
 use crate::os::become_owner_of;
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::target::StoppedTarget;
 use crate::text::{explain, print_table, shown, size};
@@ -161,13 +160,10 @@ fn json_of(group: &StoppedGroup) -> Value {
 
 pub fn verify(target: &StoppedTarget) -> CliResult<()> {
     let node = open_for_reading(target)?;
-    let mut bytes = 0;
-    let mut damage = node.verify(&mut |read| {
-        if std::io::stderr().is_terminal() && read / (64 << 20) > bytes / (64 << 20) {
-            eprint!("\rread {}", size(read));
-        }
-        bytes = read;
-    });
+    let progress = Progress::reading();
+    let mut damage = node.verify(&mut |read| progress.set_position(read));
+    let bytes = progress.position();
+    drop(progress);
     // Metadata that cannot be read is damage too, and must not hide the rest of the report.
     let groups = node.groups().unwrap_or_else(|error| {
         damage.push(error);

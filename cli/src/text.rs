@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use jiff::Timestamp;
 use libraft::Bytes;
 use libraft::internals::printable;
+use libraft_shared::units;
 use serde_json::{Value, json};
 
 use crate::result::CliResult;
@@ -169,9 +170,19 @@ pub fn parse_time(text: &str) -> Result<u64, String> {
         .ok_or("write a time as 2027-01-31 23:59:59 in UTC, or as 2027-01-31T23:59:59+01:00".into())
 }
 
-pub fn positive_seconds(text: &str) -> Result<Duration, String> {
+/// A bare number is seconds.
+pub fn positive_seconds(text: &str) -> Result<Duration, &'static str> {
     let length = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    length.filter(|length| !length.is_zero()).ok_or_else(|| "must be a number above 0".to_string())
+    let length = length.or_else(|| units::duration(text)).filter(|length| !length.is_zero());
+    length.ok_or("must be a number above 0, or a duration such as 500ms, 30s, 5m, 2h or 7d")
+}
+
+pub fn milliseconds(text: &str) -> Result<u64, String> {
+    units::milliseconds(text).map_err(|form| format!("must be {form}"))
+}
+
+pub fn bytes(text: &str) -> Result<u64, String> {
+    units::bytes(text).map_err(|form| format!("must be {form}"))
 }
 
 /// A key or a value that is not UTF-8 is in hexadecimal, under another name.

@@ -108,7 +108,9 @@ impl Timeout {
             | CliCommand::StartEmpty { .. }
             | CliCommand::Snapshot(_)
             | CliCommand::OnStore(StoreSubcommand::Put { .. } | StoreSubcommand::Delete { .. })
-            | CliCommand::OnStore(StoreSubcommand::RevokeLease { .. })
+            | CliCommand::OnStore(
+                StoreSubcommand::RevokeLease { .. } | StoreSubcommand::Defrag { .. },
+            )
             | CliCommand::Backup { .. } => (None, ": the node may still do it"),
             _ => (None, ""),
         };

@@ -24,11 +24,10 @@ const LATENCY_INTERVALS: usize = 10;
 
 pub fn run(
     target: &NodeTarget,
-    seconds: f64,
+    pause: Duration,
     times: u64,
     timeout: Option<Duration>,
 ) -> CliResult<()> {
-    let pause = Duration::try_from_secs_f64(seconds)?;
     let start_timeout = || Timeout::start(timeout.unwrap_or(OF_QUESTIONS), NO_ANSWER);
     let first = start_timeout().and_then(|_running| Metrics::of(&target.via))?;
     let mut earlier = VecDeque::from([first]);

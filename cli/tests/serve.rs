@@ -596,6 +596,73 @@ fn a_rehearsal_has_the_data_of_production_and_cannot_write_to_its_archive() {
 }
 
 #[test]
+fn a_file_has_its_settings_with_units_and_the_command_line_overrides_it() {
+    let folder = Folder::new("config");
+    let config = "node_id = 9\r\nlog_format = 'json'\r\ntick_ms = '20ms'\r\nsegment_bytes = '4MiB'\r\n\
+                  store_directory = 'keys'\r\n[members]\r\n3 = '127.0.0.1:0'\r\n";
+    fs::write(folder.0.join("kv.toml"), format!("\u{feff}{config}")).unwrap();
+    let served = folder.serve("--config kv.toml", "");
+    served.await_log("the member is ready");
+    let log = fs::read_to_string(&served.log).unwrap();
+    let line = log.lines().find(|line| line.contains("the node is open")).unwrap();
+    let record: serde_json::Value = serde_json::from_str(line).unwrap();
+    assert!(record["level"] == "info" && record["node"] == 3, "{record}");
+    let limits = folder.run("raftctl store -d 3 --quota-bytes 2GiB --history-ms 1h --timeout 1m");
+    assert!(limits.contains("of 2.0 GiB") && limits.contains("history_ms 3600000"), "{limits}");
+}
+
+#[test]
+fn a_mistake_in_the_file_is_named_with_its_line_and_no_key_is_quoted() {
+    let folder = Folder::new("mistakes");
+    let key = libraft::generate_cluster_key().unwrap();
+    for (line, reason) in [
+        ("tick = 1", "there is no option `tick`"),
+        ("tick_ms = '2GiB'", "a duration such as"),
+        ("tick_ms = 0", "`tick_ms` is 0 ms"),
+        ("witness = 'yes'", "`witness` must be a boolean"),
+        ("verbose = true", "duplicate key"),
+        (&format!("cluster_key = {key}"), "quot"),
+    ] {
+        fs::write(folder.0.join("kv.toml"), format!("verbose = false\n\n{line}\n")).unwrap();
+        let mut served = folder.serve("--config kv.toml", "");
+        assert_eq!(served.code(), Some(1), "{line}");
+        let log = fs::read_to_string(&served.log).unwrap();
+        assert!(log.contains("kv.toml, line 3: ") && log.contains(reason), "{log}");
+        assert!(!log.contains(&key[20..]), "{log}");
+    }
+}
+
+#[test]
+fn defrag_gives_the_space_of_deleted_keys_back_and_keeps_the_others() {
+    let folder = Folder::new("defrag");
+    let arguments = "--members 3=127.0.0.1:0 --store-directory keys";
+    let mut served = folder.serve(arguments, "");
+    let store = folder.attach();
+    for number in 0..40 {
+        store.put(format!("large/{number}"), vec![7; 1 << 20]).wait().unwrap();
+    }
+    store.put("kept", "value").wait().unwrap();
+    folder.run("raftctl delete -d 3 --prefix large/");
+    let file_bytes = || {
+        fs::read_dir(folder.0.join("keys"))
+            .unwrap()
+            .map(|it| it.unwrap().metadata().unwrap().len())
+            .sum::<u64>()
+    };
+    assert!(folder.run("raftctl defrag -d 3").contains("--drop-history"));
+    assert!(file_bytes() > 40 << 20);
+    folder.run("raftctl defrag -d 3 --drop-history");
+    assert!(file_bytes() < 4 << 20, "{}", file_bytes());
+    store.put("later", "too").wait().unwrap();
+    store.close().wait().unwrap();
+    served.kill(libc::SIGKILL);
+    served.code();
+    let served = folder.serve(arguments, "");
+    served.await_log("the member is ready");
+    assert_eq!(folder.run("raftctl get -d 3 --prefix ''"), "kept\tvalue\nlater\ttoo\n");
+}
+
+#[test]
 fn it_refuses_wrong_options_and_secrets_on_the_command_line() {
     let folder = Folder::new("refusals");
     fs::write(folder.0.join("empty"), "").unwrap();

@@ -120,6 +120,58 @@ fn keys_are_put_read_watched_and_deleted() {
 }
 
 #[test]
+fn an_export_is_imported_with_its_bytes_and_ttls_and_a_prefix_is_read_in_parts() {
+    let from = Site::new("export");
+    let large = vec![b'x'; 1 << 20];
+    for number in 0..9 {
+        from.store.put(format!("large/{number}"), &large).wait().unwrap();
+    }
+    from.store.put(b"\xff\n", "caf\u{e9}\r\n").wait().unwrap();
+    assert_eq!(from.run(&["put", "brief", "1", "--ttl", "2h"]).0, 0);
+    let listed = from
+        .command(&["get", "--prefix", "large/", "--reverse", "--limit", "8", "--json"])
+        .output();
+    let page: Value = serde_json::from_slice(&listed.unwrap().stdout).unwrap();
+    assert_eq!((&page["count"], &page["more"]), (&json!(8), &json!(true)));
+    assert_eq!(page["items"][7]["key"], "large/1");
+
+    let export = from.command(&["export"]).output().unwrap().stdout;
+    let to = Site::new("import");
+    let file = to.directory.join("tmp/export");
+    // As Windows PowerShell saves it.
+    let saved = format!("\u{feff}{}\n", String::from_utf8(export).unwrap()).replace('\n', "\r\n");
+    std::fs::write(&file, Vec::from_iter(saved.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
+    assert_eq!(to.run(&["import", file.to_str().unwrap()]), (0, "keys imported: 11\n".into()));
+    let items = |site: &Site| site.store.range(KeyRange::all()).wait().unwrap().items.into_iter();
+    assert!(items(&from).map(|it| (it.key, it.value)).eq(items(&to).map(|it| (it.key, it.value))));
+    let lease = to.store.get("brief").wait().unwrap().unwrap().lease;
+    let ttl = to.store.lease_info(lease).wait().unwrap().unwrap().ttl;
+    assert!((3_600..=7_200).contains(&ttl.as_secs()), "{ttl:?}");
+}
+
+#[test]
+fn an_import_keeps_the_last_value_of_a_key_and_names_a_wrong_line() {
+    let site = Site::new("lines");
+    let file = site.directory.join("tmp/lines");
+    let import = |lines: &[&str]| {
+        std::fs::write(&file, lines.join("\n")).unwrap();
+        site.run(&["import", file.to_str().unwrap()])
+    };
+    let first = r#"{"key":"a","value":"1"}"#;
+    assert_eq!(import(&[first, r#"{"key_hex":"61","value":"2"}"#]).0, 0);
+    for (line, reason) in [
+        (r#"{"key":"b","value":"1","tll_ms":500}"#, "unknown field `tll_ms`"),
+        (r#"{"key":"b","value":1}"#, "expected a string"),
+        (r#"{"key":"b"}"#, "either `value` or `value_hex`"),
+        (r#"{"key":"b","val"#, "EOF"),
+    ] {
+        let (code, text) = import(&[first, line]);
+        assert!(code == 1 && text.contains("line 2: ") && text.contains(reason), "{text}");
+    }
+    assert_eq!(site.run(&["get", "--prefix", ""]), (0, "a\t2\n".into()));
+}
+
+#[test]
 fn leases_are_listed_with_their_keys_and_revoked() {
     let site = Site::new("leases");
     let grant = || site.store.lease(Duration::from_secs(600), Renewal::Manual).wait().unwrap();

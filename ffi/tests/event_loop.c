@@ -30,7 +30,8 @@ static void a_poll_runs_the_callbacks_of_a_state_machine_and_of_calls(void) {
   how.queue = queueing().queue;
   libraft_initial_member self = {sizeof self, 1, "127.0.0.1:0"};
   libraft_group_options options = {.struct_size = sizeof options, .group_id = 1,
-                                   .initial_members = &self, .initial_members_count = 1};
+                                   .initial_members = &self, .initial_members_count = 1,
+                                   .tuning = "proposal_timeout_ms=1m entry_cache_bytes=8MiB"};
   libraft_state_machine machine = memory_machine(w.memory);
   machine.apply = apply_on_loop;
   machine.queue = how.queue;

@@ -15,6 +15,7 @@
 
 pub mod calls;
 pub mod objects;
+pub mod units;
 
 mod argument;
 mod generated;

@@ -1,13 +1,14 @@
 //! The arguments of the commands for a store, and their help texts.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use libraft::store::{KeyRange, LimitChanges};
 
 use crate::target::GroupTarget;
-use crate::text::positive_seconds;
+use crate::text::{bytes, milliseconds, positive_seconds};
 
 #[derive(Subcommand)]
 pub enum StoreSubcommand {
@@ -112,12 +113,50 @@ pub enum StoreSubcommand {
         id: u64,
     },
     /// Show the size and the limits of a store, or change its limits
-    #[command(after_help = "Example:\n  raftctl store --quota-bytes 4000000000")]
+    #[command(after_help = "Example:\n  raftctl store --quota-bytes 4GiB --history-ms 10m")]
     Store {
         #[command(flatten)]
         group: GroupTarget,
         #[command(flatten)]
         limits: NewLimits,
+    },
+    /// Print the keys of a store at one revision, as JSON Lines
+    ///
+    /// Each line has `key` and `value`, or `key_hex` and `value_hex` for what is not UTF-8. A key
+    /// with a lease has its remaining `ttl_ms`. The export must end before its revision is
+    /// compacted: see `store --history-ms`.
+    #[command(after_help = "Example:\n  raftctl export --prefix flags/ > flags.jsonl")]
+    Export {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// Only the keys that start with this
+        #[arg(long, default_value = "", hide_default_value = true)]
+        prefix: OsString,
+        /// Read the keys as they were at this revision
+        #[arg(long, default_value_t = 0, hide_default_value = true)]
+        revision: u64,
+    },
+    /// Put the keys of an export into a store
+    ///
+    /// They replace keys of the same names, and get new revisions. An import is not atomic: after
+    /// an error, repeat it.
+    Import {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// The export; by default, the standard input
+        file: Option<PathBuf>,
+    },
+    /// Give the free space in the file of a store on disk back to the system
+    ///
+    /// It needs --directory. That member serves no calls meanwhile, so take one at a time, and
+    /// transfer the leadership away first.
+    Defrag {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// First drop the history, which holds deleted keys, on all members. Watches that lag fail.
+        /// To begin a new revision, it puts and deletes the key raftctl/defrag
+        #[arg(long)]
+        drop_history: bool,
     },
 }
 
@@ -162,19 +201,19 @@ pub struct LockArguments {
 #[derive(Args)]
 pub struct NewLimits {
     /// The limit on the size of keys, history and leases
-    #[arg(long, value_name = "BYTES")]
+    #[arg(long, value_name = "BYTES", value_parser = bytes)]
     quota_bytes: Option<u64>,
     /// How long history is kept; 0 means for as long as the quota allows
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = milliseconds)]
     history_ms: Option<u64>,
     /// How long idempotency keys are kept
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = milliseconds)]
     idempotency_window_ms: Option<u64>,
     /// The limit on the memory for idempotency keys and their results
-    #[arg(long, value_name = "BYTES")]
+    #[arg(long, value_name = "BYTES", value_parser = bytes)]
     idempotency_bytes_max: Option<u64>,
     /// The longest TTL of a lock
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = milliseconds)]
     lock_ttl_ms_max: Option<u64>,
     /// The most comparisons of a transaction, and operations in each of its branches
     #[arg(long, value_name = "COUNT")]

@@ -3,21 +3,23 @@
 mod arguments;
 mod leases;
 mod lock;
+mod transfer;
 
 use std::ffi::OsString;
-use std::io::{IsTerminal, Read, Write};
+use std::io::{BufWriter, IsTerminal, Read, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use libraft::Store;
 use libraft::store::{Event, EventKind, Item, Operation, OperationResult, Query, Txn, TxnResult};
-use libraft::store::{KeyRange, StoreStatus, VALUE_BYTES_MAX};
+use libraft::store::{KeyRange, Page, StoreStatus, VALUE_BYTES_MAX};
+use libraft::{Code, Store};
 use serde_json::{Value, json};
 
 pub use self::arguments::StoreSubcommand;
 
 use self::arguments::{Keys, NewLimits};
 use crate::ask::attach;
+use crate::progress::Progress;
 use crate::result::CliResult;
 use crate::target::GroupTarget;
 use crate::text::{bytes_json, confirm, escaped, shown, size};
@@ -41,6 +43,12 @@ pub fn run(command: StoreSubcommand, timeout: Option<Duration>) -> CliResult<Exi
         StoreSubcommand::Put { group, key, value, ttl } => put(&group, &key, value, ttl),
         StoreSubcommand::Delete { group, keys, yes } => delete(&group, &keys, yes),
         StoreSubcommand::Watch { group, keys, after } => watch(&group, &keys, after),
+        StoreSubcommand::Export { group, prefix, revision } => {
+            let range = KeyRange::prefix(prefix.as_encoded_bytes());
+            transfer::export(&group, Query::new(range).with_revision(revision))
+        }
+        StoreSubcommand::Import { group, file } => transfer::import(&group, file.as_deref()),
+        StoreSubcommand::Defrag { group, drop_history } => defragment(&group, drop_history),
         StoreSubcommand::Leases(group) => leases::list(&group),
         StoreSubcommand::RevokeLease { group, id } => leases::revoke(&group, id),
         StoreSubcommand::Store { group, limits } => status(&group, &limits),
@@ -49,40 +57,113 @@ pub fn run(command: StoreSubcommand, timeout: Option<Duration>) -> CliResult<Exi
 }
 
 fn get(group: &GroupTarget, keys: &Keys, query: Query) -> CliResult<ExitCode> {
-    let keys_only = query.keys_only;
-    let is_counted = query.count;
-    let page = attach(group)?.range(query).wait()?;
-    let mut out = std::io::stdout().lock();
-    if group.target.json {
-        let items: Vec<Value> = page.items.iter().map(item_json).collect();
-        let count = page.count;
-        let more = page.more;
-        let revision = page.revision;
-        let page = json!({ "items": items, "count": count, "more": more, "revision": revision });
-        writeln!(out, "{page}")?;
-    } else if keys.prefix {
-        for item in &page.items {
-            let value =
-                if keys_only { String::new() } else { format!("\t{}", escaped(&item.value)) };
-            writeln!(out, "{}{value}", escaped(&item.key))?;
-        }
-        if is_counted {
-            eprintln!("raftctl: these are {} of {} keys", page.items.len(), page.count);
-        } else if page.more {
-            eprintln!("raftctl: there are more keys, which --count counts");
-        }
-    } else if let Some(item) = page.items.first() {
-        // A program gets the exact bytes, and a terminal no control characters.
-        if out.is_terminal() {
+    let Query { keys_only, count: is_counted, .. } = query;
+    let is_json = group.target.json;
+    let is_terminal = std::io::stdout().is_terminal();
+    let mut out = BufWriter::new(std::io::stdout().lock());
+    let mut printed = 0;
+    let print = |item: &Item| {
+        if is_json {
+            write!(out, "{}{}", if printed == 0 { r#"{"items":["# } else { "," }, item_json(item))?;
+        } else if keys.prefix && keys_only {
+            writeln!(out, "{}", escaped(&item.key))?;
+        } else if keys.prefix {
+            writeln!(out, "{}\t{}", escaped(&item.key), escaped(&item.value))?;
+        } else if is_terminal {
+            // A program gets the exact bytes, and a terminal no control characters.
             writeln!(out, "{}", escaped(&item.value))?;
         } else {
             out.write_all(&item.value)?;
         }
-    } else {
-        eprintln!("raftctl: there is no key '{}'", escaped(keys.key.as_encoded_bytes()));
+        printed += 1;
+        Ok(())
+    };
+    let Page { count, more, revision, .. } = each_item(&attach(group)?, query, print)?;
+    if is_json {
+        let start = if printed == 0 { r#"{"items":["# } else { "" };
+        writeln!(out, r#"{start}],"count":{count},"more":{more},"revision":{revision}}}"#)?;
     }
     out.flush()?;
-    Ok(if page.count == 0 && !keys.prefix { NO_SUCH_KEY.into() } else { ExitCode::SUCCESS })
+    if !is_json {
+        if is_counted {
+            eprintln!("raftctl: these are {printed} of {count} keys");
+        } else if more {
+            eprintln!("raftctl: there are more keys, which --count counts");
+        } else if count == 0 && !keys.prefix {
+            eprintln!("raftctl: there is no key '{}'", escaped(keys.key.as_encoded_bytes()));
+        }
+    }
+    Ok(if count == 0 && !keys.prefix { NO_SUCH_KEY.into() } else { ExitCode::SUCCESS })
+}
+
+/// Reads a range of any size in parts, all at one revision. Returns its page, which has only the
+/// items of the last part.
+fn each_item(
+    store: &Store,
+    query: Query,
+    mut print: impl FnMut(&Item) -> CliResult<()>,
+) -> CliResult<Page> {
+    // On a terminal, the items themselves show the progress.
+    let progress = (!std::io::stdout().is_terminal()).then(|| Progress::counting("keys"));
+    let mut part = store.first_part(query.clone()).wait()?;
+    let Page { count: counted, revision, .. } = part;
+    let mut query = query;
+    let mut count = 0;
+    loop {
+        part.items.iter().try_for_each(&mut print)?;
+        count += part.items.len() as u64;
+        if let Some(progress) = &progress {
+            progress.set_position(count);
+        }
+        let Some(rest) = query.after(&part) else { break };
+        query = rest;
+        part = store.first_part(query.clone()).wait().map_err(|mut error| {
+            error.message = format!("the output is incomplete after {count} keys: {error}");
+            if error.code == libraft::Code::Compacted {
+                error.message += ". Raise `raftctl store --history-ms`, and repeat the command";
+            }
+            error
+        })?;
+    }
+    part.count = counted.max(count);
+    part.revision = revision;
+    Ok(part)
+}
+
+fn defragment(group: &GroupTarget, drops_history: bool) -> CliResult<()> {
+    if !group.target.via.endpoints.is_empty() {
+        return Err("defrag works on one member: run it on that host, with --directory".into());
+    }
+    let store = attach(group)?;
+    if drops_history {
+        drop_history(&store)?;
+    }
+    let progress = Progress::waiting("defragmenting");
+    let (before, after) = store.defragment().timeout(Duration::MAX).wait()?;
+    drop(progress);
+    let history = store.status().wait()?.history_bytes;
+    if group.target.json {
+        println!("{}", json!({ "bytes_before": before, "bytes": after, "history_bytes": history }));
+    } else {
+        println!("the file had {}, and has {}", size(before), size(after));
+        if history > 0 && !drops_history {
+            println!("{} are history, which --drop-history frees too", size(history));
+        }
+    }
+    Ok(())
+}
+
+/// A compaction keeps the events of its own revision, with the values that they have replaced. So
+/// this first makes a revision that replaces nothing of the user's.
+fn drop_history(store: &Store) -> libraft::Result<()> {
+    let key = "raftctl/defrag";
+    let unless = |code, result: libraft::Result<()>| match result {
+        Err(error) if error.code == code => Ok(()),
+        result => result,
+    };
+    unless(Code::QuotaExceeded, store.put(key, "").wait().map(drop))?;
+    let revision = store.txn(Operation::delete(key)).wait()?.revision;
+    unless(Code::Compacted, store.compact(revision).wait())
 }
 
 fn put(
@@ -122,6 +203,7 @@ fn delete(group: &GroupTarget, keys: &Keys, yes: bool) -> CliResult<()> {
             return Err("nothing was deleted".into());
         }
     }
+    let progress = Progress::counting("keys");
     let mut count = 0;
     let revision = loop {
         let part = first_part(&store, keys)?;
@@ -130,10 +212,12 @@ fn delete(group: &GroupTarget, keys: &Keys, yes: bool) -> CliResult<()> {
         let TxnResult { results, revision, .. } = write(&store, deletion)?;
         let [OperationResult::Delete(keys)] = results[..] else { return Err("no result".into()) };
         count += keys;
+        progress.set_position(count);
         if is_last {
             break revision;
         }
     };
+    drop(progress);
     if group.target.json {
         println!("{}", json!({ "deleted": count, "revision": revision }));
     } else {
@@ -155,11 +239,12 @@ fn first_part(store: &Store, keys: &Keys) -> CliResult<Option<KeyRange>> {
 
 /// Uses an idempotency key, so that the write survives a change of leader. If the table of those is
 /// full, an operator must still be able to write.
-fn write(store: &Store, operation: Operation) -> CliResult<TxnResult> {
+fn write(store: &Store, txn: impl Into<Txn>) -> CliResult<TxnResult> {
+    let txn = txn.into();
     let key = format!("raftctl/{}", libraft::generate_cluster_key()?);
-    match store.txn(Txn::from(operation.clone()).with_idempotency_key(key)).wait() {
+    match store.txn(txn.clone().with_idempotency_key(key)).wait() {
         Err(error) if error.code == libraft::Code::QuotaExceeded && error.retriable() => {
-            Ok(store.txn(operation).wait()?)
+            Ok(store.txn(txn).wait()?)
         }
         Err(error) if error.outcome == libraft::Outcome::Unknown => {
             let message = format!("{error}. The write may still take effect");

@@ -213,6 +213,23 @@ impl Store {
             .without_effect()
     }
 
+    internal! {
+        /// Like [`Store::range`], but another process's member answers with only a few megabytes.
+        /// `Query::after` continues.
+        fn first_part(&self, query: Query) -> Pending<'static, Page> {
+            self.ask(StoreRequest::Range(query), |answer| content!(answer, StoreAnswer::Range))
+        }
+    }
+
+    /// Experimental: gives the free space in this member's file back to the system, and returns the
+    /// file's size in bytes, before and after. History takes space until it is compacted. The
+    /// member serves no calls meanwhile, so pass a long timeout.
+    ///
+    /// **Errors**: `Unsupported` for a store in memory; `Io`, which also stops the member.
+    pub fn defragment(&self) -> Pending<'static, (u64, u64)> {
+        self.ask(StoreRequest::Defragment, |answer| content!(answer, StoreAnswer::Defragment))
+    }
+
     /// Executes a [`Txn`], or a single [`Operation`].
     ///
     /// **Errors**: `QuotaExceeded`; `LeaseLost` if a put names a lease that has ended;

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Revision, copied, invalid, quoted};
+use super::{Page, Revision, copied, invalid, quoted};
 use crate::{Bytes, Code, Error, Result};
 
 /// The maximum length of a key, and of an idempotency key.
@@ -161,6 +161,25 @@ impl Query {
             count: false,
             local: false,
             reverse: false,
+        }
+    }
+
+    internal! {
+        /// The query for what follows `page`, which is a part of this one's answer. `None` if nothing
+        /// does.
+        fn after(&self, page: &Page) -> Option<Query> {
+            let count = page.items.len() as u64;
+            if !page.more || count == self.limit {
+                return None;
+            }
+            let last = page.items.last()?;
+            Some(Query {
+                range: self.range.after(&last.key, self.reverse),
+                revision: if self.revision == 0 { page.revision } else { self.revision },
+                limit: self.limit.saturating_sub(count),
+                count: false,
+                ..self.clone()
+            })
         }
     }
 

@@ -41,6 +41,7 @@ pub(super) enum StoreRequest {
     /// Only 1.0.0-rc.2 asks which history the member serves. Its revision is below this one
     /// only if it has gone back.
     History(Revision),
+    Defragment,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +84,7 @@ pub(super) enum StoreAnswer {
         formation: [u8; 16],
         revision: Revision,
     },
+    Defragment((u64, u64)),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -125,7 +127,9 @@ impl StoreRequest {
 
     pub fn kind(&self) -> CallKind {
         match self {
-            StoreRequest::Write { kind: WriteKind::Once, .. } => CallKind::Once,
+            StoreRequest::Write { kind: WriteKind::Once, .. } | StoreRequest::Defragment => {
+                CallKind::Once
+            }
             StoreRequest::Write { kind: WriteKind::Urgent, .. } => CallKind::Urgent,
             StoreRequest::Write { kind: WriteKind::Repeatable, .. } => CallKind::Repeatable,
             StoreRequest::Changes { wait: Duration::ZERO, .. } => CallKind::UrgentRead,

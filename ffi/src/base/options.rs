@@ -8,7 +8,7 @@ use libraft::{
     CheckpointStore, Connector, GroupOptions, InitialMember, LogFileSystem, NodeOptions, Result,
 };
 use libraft_shared::calls::Credentials;
-use libraft_shared::{Argument, Language, Options, Value};
+use libraft_shared::{Argument, Language, Options, Value, units};
 
 use super::storage::read_storage;
 use super::{libraft_group_tuning, libraft_node_tuning, libraft_storage};
@@ -285,8 +285,11 @@ pub unsafe fn tune<T: Options>(mut options: T, settings: *const c_char) -> Resul
     // SAFETY: the caller guarantees it.
     for setting in unsafe { text(settings, "the settings") }?.split_whitespace() {
         let (name, number) = setting.split_once('=').unwrap_or((setting, ""));
-        let malformed = |_| invalid(format!("write the setting `{name}` as name=number"));
-        let number = number.parse().map_err(malformed)?;
+        let plain = || number.parse().map_err(|_| "a number");
+        let number = units::for_option(name, number).map_or_else(plain, |it| it.map(i128::from));
+        let malformed =
+            |form| invalid(format!("write the setting `{name}` as name=number: {form}"));
+        let number = number.map_err(malformed)?;
         let mut set = |value| options.set(Argument { language: Language::C, name, value });
         let set = match set(Value::Number(number)) {
             Err(it) if it.is_type_error && matches!(number, 0 | 1) => set(Value::Flag(number == 1)),

@@ -26,7 +26,7 @@ pub(super) use self::site::SharedDirectory;
 use self::errors::history_ended;
 use self::renewals::Renewals;
 use self::route::{Backend, StoreRoute};
-use super::command::{encoded_bytes, unexpected_answer};
+use super::command::encoded_bytes;
 use super::member::StoreMember;
 use super::request::{Freshness, StoreAnswer, StoreRequest, WriteKind, content};
 use super::waiting::{Deadline, Latch, detach, unless};
@@ -221,15 +221,7 @@ impl StoreClient {
         page: &mut Page,
         deadline: Deadline<'_>,
     ) -> Result<()> {
-        while page.more && page.items.len() as u64 != query.limit {
-            let last = page.items.last().ok_or_else(unexpected_answer)?;
-            let rest = Query {
-                range: query.range.after(&last.key, query.reverse),
-                revision: if query.revision == 0 { page.revision } else { query.revision },
-                limit: query.limit.saturating_sub(page.items.len() as u64),
-                count: false,
-                ..query.clone()
-            };
+        while let Some(rest) = query.after(page) {
             let part = content!(
                 self.call(&StoreRequest::Range(rest), deadline).await,
                 StoreAnswer::Range

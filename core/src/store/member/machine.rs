@@ -132,6 +132,16 @@ impl AppliedStore {
         self.wake_readers();
     }
 
+    /// Returns the size of the file, before and after. Blocks. Entries are applied between its steps.
+    pub fn defragment(&self) -> Result<(u64, u64)> {
+        let state = self.state();
+        let before_bytes = state.write().file_bytes()?;
+        while !state.write().defragment_some()? {
+            std::thread::yield_now();
+        }
+        Ok((before_bytes, state.write().file_bytes()?))
+    }
+
     pub fn summary(&self) -> StateSummary {
         self.current.lock().summary.clone()
     }

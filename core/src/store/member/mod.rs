@@ -191,6 +191,13 @@ impl StoreMember {
                 let StateSummary { formation, status, .. } = self.applied.summary();
                 StoreAnswer::History { formation, revision: status.revision }
             }
+            StoreRequest::Defragment => {
+                // A compaction that the caller has just made may not be applied here yet.
+                self.reach(Freshness::Linearizable, deadline).await?;
+                let applied = self.applied.clone();
+                let work = self.scheduler.spawn_blocking(move || applied.defragment());
+                StoreAnswer::Defragment(work.timeout(timeout).await?)
+            }
             StoreRequest::Health => StoreAnswer::Health(self.node.health()?),
             StoreRequest::Metrics => StoreAnswer::Metrics(self.node.metrics()?),
         })

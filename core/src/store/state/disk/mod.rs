@@ -33,6 +33,7 @@ use crate::{Code, Error, GroupId, Index, NodeId, Result, Uuid};
 /// The number of the row that has the [`FileHeader`].
 const FORMAT: u64 = 1;
 const EXTENSION: &str = ".store";
+const SWEPT_PER_STEP: usize = 16_384;
 
 /// The file of one member.
 ///
@@ -203,6 +204,27 @@ impl StoreState {
             return Ok(None);
         }
         self.commit_at(applied_index)
+    }
+
+    pub fn file_bytes(&mut self) -> Result<u64> {
+        let in_memory = || Error::rejected(Code::Unsupported, "this member's store is in memory");
+        self.keyspace.tables().ok_or_else(in_memory)?.file_bytes()
+    }
+
+    /// Frees some compacted history, or else shrinks the file. Returns whether it has shrunk it.
+    /// Blocks, and leaves no transaction open, for which the sync of `apply` would wait.
+    pub fn defragment_some(&mut self) -> Result<bool> {
+        let Some(tables) = self.keyspace.tables() else { return Ok(true) };
+        let header = tables.get(Header, (&[], FORMAT), decode::<FileHeader>).flatten();
+        let changes = tables.changes();
+        self.keyspace.sweep(SWEPT_PER_STEP, 0);
+        let has_swept = self.keyspace.tables().is_some_and(|it| it.changes() != changes);
+        let index = header.map_or(0, |header| header.index).max(self.applied_index);
+        self.commit_at(index)?.map_or(Ok(()), UnsyncedCommit::sync)?;
+        match self.keyspace.tables() {
+            Some(tables) if !has_swept => tables.shrink(),
+            _ => Ok(false),
+        }
     }
 
     /// Releases the file. Whatever still uses this state fails with `reason`. Blocks.

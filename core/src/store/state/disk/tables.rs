@@ -5,10 +5,10 @@
 
 use std::io;
 use std::ops::Bound;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use redb::{AccessGuard, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable};
-use redb::{StorageBackend, Table, TableDefinition, WriteTransaction};
+use redb::{CompactionMode, StorageBackend, Table, TableDefinition, WriteTransaction};
 
 use super::pages::CheckedPages;
 use crate::disk::File;
@@ -52,6 +52,8 @@ pub(super) struct Row<'a> {
 pub(in crate::store::state) struct Tables {
     /// `None` once they are closed.
     access: Option<(TableAccess, Arc<Database>)>,
+    /// The database owns it.
+    file: Weak<dyn File>,
     /// For messages.
     path: Arc<str>,
     failure: OnceLock<Error>,
@@ -90,6 +92,7 @@ impl Tables {
         path: &str,
         cache_bytes: usize,
     ) -> Result<Tables> {
+        let weak = Arc::downgrade(&file);
         let open = || {
             let backend = CheckedPages::new(file);
             if !is_new && backend.len().is_ok_and(|bytes| bytes == 0) {
@@ -103,6 +106,7 @@ impl Tables {
         let access = Some(open().map_err(|error| failure(path, error))?);
         Ok(Tables {
             access,
+            file: weak,
             path: path.into(),
             failure: OnceLock::new(),
             uncommitted_bytes: 0,
@@ -180,6 +184,34 @@ impl Tables {
         if let Err(error) = self.commit().and_then(UnsyncedCommit::sync) {
             self.failure.get_or_init(|| error);
         }
+    }
+
+    /// It differs after each change, until the next commit.
+    pub(super) fn changes(&self) -> usize {
+        self.uncommitted_bytes
+    }
+
+    pub(super) fn file_bytes(&self) -> Result<u64> {
+        self.check()?;
+        let file = self.file.upgrade().expect("closed tables have a failure");
+        file.len().map_err(|error| failure(&self.path, error.into()))
+    }
+
+    /// Moves the pages to the start of the file, and cuts off the rest. Call it after a commit.
+    /// Returns false if another thread is still syncing an earlier one. Blocks.
+    pub(super) fn shrink(&mut self) -> Result<bool> {
+        self.check()?;
+        let (access, mut database) = self.access.take().expect("closed tables have a failure");
+        drop(access);
+        let compacted = Arc::get_mut(&mut database).map(|it| it.compact(CompactionMode::Maximum));
+        let has_shrunk = compacted.is_some();
+        let reopen = || {
+            compacted.transpose()?;
+            begin_reading(&database)
+        };
+        self.access = self.accept(reopen()).map(|access| (access, database.clone()));
+        self.commit_durably();
+        self.check().map(|()| has_shrunk)
     }
 
     /// Releases the file, without the changes since the last commit. Blocks.
