@@ -6,7 +6,7 @@
 
   <groupId>io.libraft</groupId>
   <artifactId>libraft</artifactId>
-  <version>1.0.0-rc.2</version>
+  <version>1.0.0-rc.3</version>
 
   <name>libraft</name>
   <description>Makes a Java program a member of a Raft cluster</description>

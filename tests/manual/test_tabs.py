@@ -24,8 +24,8 @@ LANGUAGES = {
     "Python": ("", "python {name}.py"),
     "Node.js": ("", "node {name}.mjs"),
     "Java": (
-        "javac -Xlint:all -Werror -cp libraft-1.0.0-rc.2.jar *.java",
-        "java --enable-native-access=ALL-UNNAMED -cp libraft-1.0.0-rc.2.jar:. {Name}",
+        "javac -Xlint:all -Werror -cp libraft-1.0.0-rc.3.jar *.java",
+        "java --enable-native-access=ALL-UNNAMED -cp libraft-1.0.0-rc.3.jar:. {Name}",
     ),
     "C++": (
         "c++ -std=c++23 {name}.cpp $(pkg-config --cflags --libs libraft) -o {name}",
@@ -33,7 +33,7 @@ LANGUAGES = {
     ),
 }
 COUNTER = ROOT / "examples/python/guides/counter.py"
-ARCHIVE = "libraft-1.0.0-rc.2-x86_64-unknown-linux-gnu"
+ARCHIVE = "libraft-1.0.0-rc.3-x86_64-unknown-linux-gnu"
 RAFTCTL = "import sys; from libraft._raftctl import main; sys.exit(main())"
 TAB = re.compile(r"^<details>\n<summary>(.*?)</summary>\n(.*?)^</details>$", re.M | re.S)
 
@@ -260,7 +260,7 @@ def install(folder: Path, environment: dict[str, str]) -> None:
         (programs / name).chmod(0o755)
     (folder / "node_modules/libraft").symlink_to(ROOT / "bindings/node")
     (folder / "node_modules/.bin/raftctl").symlink_to("../libraft/raftctl.js")
-    (folder / "libraft-1.0.0-rc.2.jar").symlink_to(ROOT / "target/java/classes")
+    (folder / "libraft-1.0.0-rc.3.jar").symlink_to(ROOT / "target/java/classes")
     for name in ("libraft.so", "libraft.so.1"):
         (libraries / name).symlink_to(ROOT / "target/debug/libraft.so")
     (libraries / "libraft.pc").write_text(

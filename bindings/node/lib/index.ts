@@ -43,5 +43,5 @@ export { Refusal, type FlatResults, type Result, type Results } from './results'
 export type { Storage } from './storage';
 export { Store, type StoreOptions } from './store';
 
-/** The version of the library, such as `'1.0.0-rc.2'`. */
+/** The version of the library, such as `'1.0.0-rc.3'`. */
 export const version: string = call('version', []);

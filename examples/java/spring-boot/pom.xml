@@ -21,7 +21,7 @@
     <dependency>
       <groupId>io.libraft</groupId>
       <artifactId>libraft</artifactId>
-      <version>1.0.0-rc.2</version>
+      <version>1.0.0-rc.3</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
