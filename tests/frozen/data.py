@@ -5,11 +5,17 @@ data.py write VERSION    writes that file with this build, when a release is fro
 """
 
 import contextlib
+import enum
 import shutil
 import sys
 import tarfile
 import time
+from collections import deque
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from decimal import Decimal
 from pathlib import Path
+from uuid import UUID
 
 import libraft
 from libraft.sqlite import Database, SqliteStateMachine
@@ -120,6 +126,72 @@ class SecondLevel:
         assert self.counter.add(0) == 7
 
 
+class Size(enum.Enum):
+    LARGE = 1
+
+
+@dataclass
+class Order:
+    size: Size
+    parts: tuple
+
+
+def order(name):
+    parts = (name, b"\xff", -0.0, 1 << 70, {2}, Decimal("0.10"), UUID(int=7), Path("a/b"))
+    return Order(Size.LARGE, (*parts, datetime(2027, 1, 31, tzinfo=UTC)))
+
+
+@libraft.state(types=[Order, Size])
+class Shop:
+    def __init__(self):
+        self.orders, self.names, self.queue, self.timers = {}, set(), deque(), []
+
+    @libraft.command
+    def add(self, name):
+        self.orders[name, 1] = order(name)
+        self.names.add(name)
+        self.queue.append(name)
+        self.timers.append(libraft.context().call_later(100 * YEAR_S, self.add, "late"))
+        return len(self.queue)
+
+    @libraft.command
+    def check(self, names):
+        assert dict(self.orders) == {(name, 1): order(name) for name in names}
+        assert (set(self.names), self.queue) == (set(names), deque(names))
+        assert all(libraft.context().cancel(timer) for timer in self.timers)
+
+
+class ThirdLevel:
+    """Another node, with records, effects, timers and results: in a snapshot, and in the log."""
+
+    NAMES = ("in the snapshot", "in the log")
+
+    def __init__(self, folder, **options):
+        self.node = libraft.Node.open(
+            cluster="frozen", node_id=1, directory=folder / "raft", segment_bytes=1 << 20
+        )
+        options |= {"initial_members": ALONE}
+        self.group = self.node.start_group(LIST, libraft.ObjectStateMachine(Shop()), **options)
+        self.shop = libraft.proxy(Shop, self.group)
+
+    def add(self, name):
+        return self.shop.add.options(idempotency_key=name)(name)
+
+    def write(self, archive):
+        self.group.wait_ready().result()
+        for name in self.NAMES:
+            self.group.take_snapshot().result()
+            self.add(name)
+            self.group.backup(archive).result()
+
+    def check(self):
+        assert [self.add(name) for name in self.NAMES] == [1, 2]
+        self.shop.check(list(self.NAMES))
+
+
+LEVELS = {"second": SecondLevel, "third": ThirdLevel}
+
+
 def open_site(folder, node_id):
     directory = folder / f"sites/{node_id}/raft"
     return libraft.Node.open(
@@ -185,9 +257,10 @@ def write(version):
         for data in AFTER_SNAPSHOT:
             program.group.propose(data).result()
 
-    second = SecondLevel(folder / "second")
-    with second.node:
-        second.write(libraft.DirectoryStorage(folder / "second-archive"))
+    for name, level in LEVELS.items():
+        program = level(folder / name)
+        with program.node:
+            program.write(libraft.DirectoryStorage(folder / f"{name}-archive"))
     write_sites(folder)
 
     def anonymous(member):
@@ -199,7 +272,8 @@ def write(version):
     for reserve in folder.glob("**/raft/log/reserve"):
         reserve.unlink()
     with tarfile.open(FROZEN / version / "data.tar.gz", "w:gz") as packed:
-        for name in ("node", "archive", "keys", "second", "second-archive", "sites"):
+        archives = [f"{name}-archive" for name in LEVELS]
+        for name in ("node", "archive", "keys", "sites", *LEVELS, *archives):
             packed.add(folder / name, name, filter=anonymous)
 
 
@@ -226,12 +300,12 @@ def check_backups(folder):
         assert program.store.get("after") is None
 
 
-def check_second_level(folder):
-    restoring = {"restore_from": libraft.DirectoryStorage(folder / "second-archive")}
-    for name, options in (("second", {}), ("second-restored", restoring)):
-        second = SecondLevel(folder / name, **options)
-        with second.node:
-            second.check()
+def check_level(folder, level):
+    restoring = {"restore_from": libraft.DirectoryStorage(folder / f"{level}-archive")}
+    for name, options in ((level, {}), (f"{level}-restored", restoring)):
+        program = LEVELS[level](folder / name, **options)
+        with program.node:
+            program.check()
 
 
 def check_new_chain(folder):
@@ -277,9 +351,12 @@ def check():
         check_directory(folder)
         check_backups(folder)
         if path.parent.name != "1.0.0-rc.1":
-            check_second_level(folder)
+            check_level(folder, "second")
             check_sites(folder)
-            check_new_chain(folder)
+            if path.parent.name == "1.0.0-rc.2":
+                check_new_chain(folder)
+            else:
+                check_level(folder, "third")
     print(f"{2 * len(releases)} passed")
 
 
