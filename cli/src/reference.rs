@@ -20,8 +20,8 @@ fn the_page_has_every_command_and_flag() {
     let mut page = "# raftctl\n\nThis page lists every command of `raftctl`. ".to_string();
     page += "`raftctl COMMAND --help` prints the same texts.\n\n";
     page += &format!("{}{}\n## Common flags\n\n", about(&all), examples(&all));
-    page += "Every command takes `--timeout`, and lists which of the other flags it takes. ";
-    page += "A command for a running node needs either `--directory` or `--endpoints`.\n\n";
+    page += "A command takes all of these flags, except those that it names after \"No\". ";
+    page += "One for a running node needs either `--directory` or `--endpoints`.\n\n";
     page.extend(common.iter().copied().map(item));
     for (heading, commands) in sections(&all) {
         page += &format!("\n## {heading}\n");
@@ -33,18 +33,24 @@ fn the_page_has_every_command_and_flag() {
 /// The section of a command, and those of its subcommands.
 fn command(of: &Command, name: &str, common: &[&Arg]) -> String {
     let usage = of.clone().render_usage().to_string().replace("\n       ", "\n");
-    let usage = usage.replace("Usage: ", "").replace(EITHER_WAY, "");
-    let mut text = format!("\n### {name}\n\n```text\n{usage}\n```\n\n{}", about(of));
+    let usage = usage.replace("Usage: ", "").replace(EITHER_WAY, "").replace(" [OPTIONS]", "");
+    let usage =
+        if usage == format!("raftctl {name}") { String::new() } else { format!("`{usage}`\n\n") };
+    let mut text = format!("\n### {name}\n\n{usage}{}", about(of));
     let is_common = |arg: &&Arg| {
         common.iter().any(|it| it.get_long() == arg.get_long() && it.get_help() == arg.get_help())
     };
     let shown = of.get_arguments().filter(|arg| !arg.is_hide_set() && !arg.is_global_set());
-    let (shared, mut own): (Vec<&Arg>, Vec<&Arg>) = shown.partition(is_common);
+    let mut own = Vec::from_iter(shown.filter(|arg| !is_common(arg)));
+    own.retain(|arg| arg.get_help().is_some() || !arg.is_positional());
     own.sort_by_key(|arg| !arg.is_positional());
     let mut list = String::from_iter(own.into_iter().map(item));
-    if !shared.is_empty() {
-        let flags = shared.iter().filter_map(|it| it.get_long()).map(|it| format!("`--{it}`"));
-        list += &format!("- Common flags: {}.\n", Vec::from_iter(flags).join(", "));
+    let lacking = common.iter().filter(|it| !it.is_global_set());
+    let lacking =
+        lacking.filter(|it| of.get_arguments().all(|arg| arg.get_long() != it.get_long()));
+    let lacking = Vec::from_iter(lacking.filter_map(|it| Some(format!("`--{}`", it.get_long()?))));
+    if !lacking.is_empty() && !of.has_subcommands() {
+        list += &format!("- No {}.\n", lacking.join(", "));
     }
     if !list.is_empty() {
         text += &format!("\n{list}");
@@ -76,7 +82,7 @@ fn item(arg: &Arg) -> String {
         text += &format!(" Variable: `{}`.", variable.to_string_lossy());
     }
     if arg.get_action().takes_values() {
-        for default in arg.get_default_values() {
+        for default in arg.get_default_values().iter().filter(|it| !it.is_empty()) {
             text += &format!(" Default: `{}`.", default.to_string_lossy());
         }
         for value in arg.get_possible_values() {
