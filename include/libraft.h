@@ -163,8 +163,8 @@
 // EVENT LOOPS
 //
 // A libraft_queue has a descriptor for poll, epoll and the like. When that is readable, call
-// libraft_queue_poll. It runs the callbacks of all that was given the queue, and returns what has no
-// callback. So a program with one thread needs no locks.
+// libraft_queue_poll. It runs the callbacks of all that was given the queue, and returns what has
+// no callback. So a program with one thread needs no locks.
 //
 //   `queue` of libraft_call_options    the completion of a call
 //   libraft_call_notify                the same, for a call that was already made
@@ -208,8 +208,8 @@
 // TUNING
 //
 // Options that few programs need are set by name, in a string of decimal numbers such as
-// "snapshot_entries=5000 retained_entries=0". A duration or a size may have a unit, as in 30s, 7d or
-// 2GiB. libraft_node_tuning and libraft_group_tuning list the names. They are applied after the
+// "snapshot_entries=5000 retained_entries=0". A duration or a size may have a unit, as in 30s, 7d
+// or 2GiB. libraft_node_tuning and libraft_group_tuning list the names. They are applied after the
 // fields, and an unknown name is an error. A later version accepts all of these names, but may
 // ignore one that tunes a mechanism that it no longer has.
 //
@@ -262,7 +262,7 @@
 // LIBRAFT_ERR_WOULD_DEADLOCK instead, and does nothing, even if it is a close. There, give a call a
 // handle, a callback or a queue.
 //
-// Without a queue, callbacks run on the library's threads, so guard a state that other threads read.
+// Without a queue, callbacks run on the library's threads, so guard what other threads read.
 // Any two may run at the same time, quick ones too, unless their comment says otherwise: so guard
 // what groups share. Completion callbacks, the log callback, `destroy`, `release_snapshot` and the
 // callbacks of a storage may also run inside a function that the program calls. No exception or

@@ -125,7 +125,8 @@ class Resumption {
     };
     Result<void> requested = checked(libraft_call_notify, call, &options);
     if (requested) {
-      (void)shared.release();  // the callback frees it, or has done so already
+      // NOLINTNEXTLINE(bugprone-unused-return-value): the callback frees it, or already has
+      (void)shared.release();
     }
     return requested;
   }

@@ -247,6 +247,7 @@ class SnapshotWriter : public Request<SnapshotWriter, Code::save_failed> {
   }
 
   /// Defers the answer. Both objects then have the same stream.
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): it adds to that method
   Later<SnapshotWriter> later() {
     stream();
     return Request::later();

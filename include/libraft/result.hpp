@@ -61,7 +61,7 @@ class [[nodiscard]] Result {
   template <std::same_as<std::expected<T, Error>> Expected>
   Result(Expected from) : Result(from ? Result(*std::move(from)) : Result(from.error())) {}
 
-  /// Convert a Result<bool> with `=`. In parentheses or braces, std::expected would test it instead.
+  /// Convert a Result<bool> with `=`. In parentheses or braces, std::expected would test it.
   template <typename Self>
   operator std::expected<T, Error>(this Self &&self) {
     if (!self) {

@@ -30,7 +30,7 @@ class Shop {
     this.orders.set(name, new Order(name));
     this.names.add(name);
     this.byName[name] = { name };
-    return this.timers.push(libraft.context().callLater(3e12, this.add, 'late'));
+    return this.timers.push(libraft.context().callLater(3e12, 'add', 'late'));
   }
 
   check() {

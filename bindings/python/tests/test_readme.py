@@ -52,7 +52,9 @@ def wait_until_all_count_on(members: list[Member]) -> None:
 def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path) -> None:
     with Cluster(tmp_path) as cluster:
         members = [Member(cluster, number) for number in (1, 2, 3)]
-        program = (HELLO / "three_nodes_asyncio.py").read_text().replace(".sleep(1)", ".sleep(0.02)")
+        program = (
+            (HELLO / "three_nodes_asyncio.py").read_text().replace(".sleep(1)", ".sleep(0.02)")
+        )
         for member in members:
             shown = f'"127.0.0.1:{7000 + member.number}"'
             assert shown in program

@@ -165,8 +165,8 @@ impl Query {
     }
 
     internal! {
-        /// The query for what follows `page`, which is a part of this one's answer. `None` if nothing
-        /// does.
+        /// The query for what follows `page`, which is a part of this one's answer. `None` if
+        /// nothing does.
         fn after(&self, page: &Page) -> Option<Query> {
             let count = page.items.len() as u64;
             if !page.more || count == self.limit {

@@ -31,7 +31,7 @@ int main() {
 
   bool is_closed = false;
   count(member, is_closed);
-  while (!is_closed) {
+  while (!is_closed) {  // NOLINT(bugprone-infinite-loop): the poll resumes `count`
     if (epoll_wait(epoll, &event, 1, -1) == 1) member.queue.poll().value();
   }
 }

@@ -262,7 +262,7 @@ impl AdoptedTable {
         let table = self.table;
         let kind = match table.kind {
             LIBRAFT_MACHINE_IN_MEMORY => MachineKind::InMemory,
-            LIBRAFT_MACHINE_FORKING if cfg!(windows) => {
+            LIBRAFT_MACHINE_FORKING if !libraft::internals::os::child::Child::IS_SUPPORTED => {
                 return Err(Error::rejected(Code::Unsupported, "Windows has no fork"));
             }
             LIBRAFT_MACHINE_CONCURRENT | LIBRAFT_MACHINE_FORKING => MachineKind::Concurrent,

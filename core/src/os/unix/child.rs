@@ -21,6 +21,8 @@ pub struct Child {
 }
 
 impl Child {
+    pub const IS_SUPPORTED: bool = true;
+
     /// Runs `body` in a child, with the other end of [`Child::socket`]. The child has only the
     /// calling thread, blocks all signals, and has no other descriptor above 2.
     ///

@@ -132,7 +132,7 @@ impl AppliedStore {
         self.wake_readers();
     }
 
-    /// Returns the size of the file, before and after. Blocks. Entries are applied between its steps.
+    /// Returns the file's size, before and after. Blocks, but lets entries be applied in between.
     pub fn defragment(&self) -> Result<(u64, u64)> {
         let state = self.state();
         let before_bytes = state.write().file_bytes()?;
