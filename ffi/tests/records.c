@@ -2,7 +2,7 @@
 #include "harness.h"
 
 static void wrong_options_are_refused(void) {
-  const char *const tunings[] = {"tick=1", "tick_ms", "tick_ms=1s", "tick_ms=-1", "cluster=1"};
+  const char *const tunings[] = {"tick=1", "tick_ms", "tick_ms=1B", "tick_ms=-1", "cluster=1"};
   libraft_node_options options = node_options(1, fresh_directory());
   libraft_credentials empty = {.struct_size = sizeof empty};
   libraft_node *node = NULL;
