@@ -620,6 +620,11 @@ fn a_mistake_in_the_file_is_named_with_its_line_and_no_key_is_quoted() {
         ("tick_ms = '2GiB'", "a duration such as"),
         ("tick_ms = 0", "`tick_ms` is 0 ms"),
         ("witness = 'yes'", "`witness` must be a boolean"),
+        ("[members]\n3 = '127.0.0.1:0'\ntick_ms = 50", "put options above [members]"),
+        ("members.3 = '127.0.0.1'", "port"),
+        ("members = ['3=127.0.0.1:0']", "`members` must be"),
+        ("tick-ms = '1B'", "`tick-ms` must be"),
+        ("log_directory = '~/log'", "no shell expands"),
         ("verbose = true", "duplicate key"),
         (&format!("cluster_key = {key}"), "quot"),
     ] {
@@ -660,6 +665,17 @@ fn defrag_gives_the_space_of_deleted_keys_back_and_keeps_the_others() {
     let served = folder.serve(arguments, "");
     served.await_log("the member is ready");
     assert_eq!(folder.run("raftctl get -d 3 --prefix ''"), "kept\tvalue\nlater\ttoo\n");
+}
+
+#[test]
+fn defrag_of_a_store_in_memory_is_refused_and_keeps_the_history() {
+    let folder = Folder::new("defrag-memory");
+    let _served = folder.serve("--members 3=127.0.0.1:0", "");
+    let store = folder.attach();
+    store.put("key", "value").wait().unwrap();
+    let (has_succeeded, text) = folder.shell("raftctl defrag -d 3 --drop-history");
+    assert!(!has_succeeded && text.contains("in memory"), "{text}");
+    assert_eq!(store.status().wait().unwrap().compacted_revision, 0);
 }
 
 #[test]

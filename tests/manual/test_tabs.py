@@ -62,8 +62,8 @@ def test_the_bank_survives_a_kill_a_lost_disk_and_a_repeated_request(reader: Rea
     shutil.rmtree(reader.folder / "bank-3")
     reader.start(3, "server")
     reader.type_block(until="the node is ready\n$")
-    # Only the snapshot can have told the emptied node about this key. It has no results.
-    reader.shell(f"! teller bank-3 {first}")
+    # Only the snapshot can have told the emptied node about this key, and its result.
+    assert reader.shell(f"teller bank-3 {first}") == "7\n"
     assert reader.shell("teller bank-3 balance bob") == "7\n"
     reader.type_block()
     assert not reader.blocks("console")

@@ -12,9 +12,9 @@ use crate::keys::{BackupKeyArguments, ClusterKeyArguments};
 ///
 /// It is the same member as that of a program that opens the store, for example the third voter
 /// beside two such programs. The cluster key comes from --cluster-key-file, or else from the
-/// variable LIBRAFT_CLUSTER_KEY. SIGHUP reads the files of all keys and certificates again. The log
-/// goes to the standard error. The exit code is 0 after a signal, and 1 if the node cannot start or
-/// has failed.
+/// variable LIBRAFT_CLUSTER_KEY. SIGHUP reads the files of all keys and certificates again, but
+/// not --config. The log goes to the standard error. The exit code is 0 after a signal, and 1 if
+/// the node cannot start or has failed.
 #[derive(Args)]
 #[command(after_help = "Example:
   raftctl serve --cluster shop --node-id 3 --directory /var/lib/shop --cluster-key-file shop.key \\

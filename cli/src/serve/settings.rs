@@ -83,13 +83,38 @@ impl Settings {
             })?;
         for (name, value) in table {
             let place = place(name.span().start);
-            let name = match name.get_ref().as_str() {
-                "members" => "initial_members",
-                "group" => "group_id",
-                name => name,
+            let written = name.get_ref();
+            let name = match written.as_str() {
+                "members" => "initial_members".to_string(),
+                "group" => "group_id".to_string(),
+                name => name.replace('-', "_"),
             };
-            self.set(name, from_toml(value)).map_err(|it| format!("{place}: {}", it.error))?;
-            self.places.insert(name.to_string(), place);
+            self.take_setting(&name, value).map_err(|error| {
+                let error =
+                    error.to_string().replace(&format!("`{name}`"), &format!("`{written}`"));
+                format!("{place}: {error}")
+            })?;
+            self.places.insert(name, place);
+        }
+        Ok(())
+    }
+
+    fn take_setting(&mut self, name: &str, value: toml::Value) -> CliResult<()> {
+        let are_members = name == "initial_members";
+        if let (true, Some(members)) = (are_members, value.as_table())
+            && let Some(other) = members.keys().find(|id| id.parse::<u64>().is_err())
+        {
+            return Err(format!("`{other}` is no node id: put options above [members]").into());
+        }
+        if name.ends_with("directory")
+            && value.as_str().is_some_and(|it| it.starts_with(['~', '$']))
+        {
+            return Err("no shell expands this path: write it in full".into());
+        }
+        self.set(name, from_toml(value)).map_err(|refusal| refusal.error)?;
+        if are_members {
+            let initial_members = self.group.initial_members.clone();
+            GroupOptions { initial_members, ..GroupOptions::new(1) }.check()?;
         }
         Ok(())
     }

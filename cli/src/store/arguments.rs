@@ -148,13 +148,13 @@ pub enum StoreSubcommand {
     },
     /// Give the free space in the file of a store on disk back to the system
     ///
-    /// It needs --directory. That member serves no calls meanwhile, so take one at a time, and
-    /// transfer the leadership away first.
+    /// Run it on the member's host, with --directory. That member serves no calls meanwhile, so take
+    /// one at a time, between `drain` and `undrain`.
     Defrag {
         #[command(flatten)]
         group: GroupTarget,
         /// First drop the history, which holds deleted keys, on all members. Watches that lag fail.
-        /// To begin a new revision, it puts and deletes the key raftctl/defrag
+        /// The last change always stays, so it puts and deletes a key under raftctl/defrag/
         #[arg(long)]
         drop_history: bool,
     },

@@ -118,10 +118,12 @@ fn each_item(
         let Some(rest) = query.after(&part) else { break };
         query = rest;
         part = store.first_part(query.clone()).wait().map_err(|mut error| {
-            error.message = format!("the output is incomplete after {count} keys: {error}");
-            if error.code == libraft::Code::Compacted {
-                error.message += ". Raise `raftctl store --history-ms`, and repeat the command";
+            if error.code == Code::Compacted {
+                error.message = "its revision was compacted meanwhile. Raise `raftctl store \
+                                 --history-ms`, and repeat the command"
+                    .to_string();
             }
+            error.message = format!("the output is incomplete after {count} keys: {error}");
             error
         })?;
     }
@@ -135,17 +137,19 @@ fn defragment(group: &GroupTarget, drops_history: bool) -> CliResult<()> {
         return Err("defrag works on one member: run it on that host, with --directory".into());
     }
     let store = attach(group)?;
+    // This fails for a store in memory, before anything has changed.
+    let before = store.file_bytes().wait()?;
     if drops_history {
         drop_history(&store)?;
     }
     let progress = Progress::waiting("defragmenting");
-    let (before, after) = store.defragment().timeout(Duration::MAX).wait()?;
+    let after = store.defragment().timeout(Duration::MAX).wait()?;
     drop(progress);
     let history = store.status().wait()?.history_bytes;
     if group.target.json {
         println!("{}", json!({ "bytes_before": before, "bytes": after, "history_bytes": history }));
     } else {
-        println!("the file had {}, and has {}", size(before), size(after));
+        println!("the file took {} of the disk, and takes {}", size(before), size(after));
         if history > 0 && !drops_history {
             println!("{} are history, which --drop-history frees too", size(history));
         }
@@ -156,14 +160,13 @@ fn defragment(group: &GroupTarget, drops_history: bool) -> CliResult<()> {
 /// A compaction keeps the events of its own revision, with the values that they have replaced. So
 /// this first makes a revision that replaces nothing of the user's.
 fn drop_history(store: &Store) -> libraft::Result<()> {
-    let key = "raftctl/defrag";
-    let unless = |code, result: libraft::Result<()>| match result {
-        Err(error) if error.code == code => Ok(()),
+    let key = format!("raftctl/defrag/{}", jiff::Timestamp::now().as_nanosecond());
+    store.txn(Operation::put_with_ttl(&key, "", Duration::from_secs(60))).wait()?;
+    let revision = store.txn(Operation::delete(&key)).wait()?.revision;
+    match store.compact(revision).wait() {
+        Err(error) if error.code == Code::Compacted => Ok(()),
         result => result,
-    };
-    unless(Code::QuotaExceeded, store.put(key, "").wait().map(drop))?;
-    let revision = store.txn(Operation::delete(key)).wait()?.revision;
-    unless(Code::Compacted, store.compact(revision).wait())
+    }
 }
 
 fn put(

@@ -70,11 +70,11 @@ struct Puts {
 
 pub fn import(group: &GroupTarget, file: Option<&Path>) -> CliResult<()> {
     let source: Box<dyn Read> = match file {
-        Some(path) => {
+        Some(path) if path != Path::new("-") => {
             let failed = |error| format!("cannot read {}: {error}", path.display());
             Box::new(File::open(path).map_err(failed)?)
         }
-        None => Box::new(std::io::stdin()),
+        _ => Box::new(std::io::stdin()),
     };
     let text = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(source);
     let store = attach(group)?;
@@ -83,7 +83,7 @@ pub fn import(group: &GroupTarget, file: Option<&Path>) -> CliResult<()> {
     let count = progress.position();
     drop(progress);
     if let Err(error) = imported {
-        let advice = format!("The first {count} keys are imported, and the import can be repeated");
+        let advice = format!("The first {count} keys are imported. Correct that, and repeat it");
         return Err(match error.downcast::<libraft::Error>() {
             Ok(error) => libraft::Error { message: format!("{error}. {advice}"), ..*error }.into(),
             Err(error) => format!("{error}. {advice}").into(),

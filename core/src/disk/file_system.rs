@@ -231,6 +231,10 @@ impl File for SystemFile {
         file::id_of(&self.0).map(Some)
     }
 
+    fn used_bytes(&self) -> io::Result<u64> {
+        file::used_bytes(&self.0)
+    }
+
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut filled = 0;
         while filled < buffer.len() {

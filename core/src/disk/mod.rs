@@ -153,6 +153,10 @@ pub trait File: Send + Sync {
     }
     fn set_len(&self, length: u64) -> io::Result<()>;
     fn len(&self) -> io::Result<u64>;
+    /// What the file takes on the disk, which is less than its length if it has holes.
+    fn used_bytes(&self) -> io::Result<u64> {
+        self.len()
+    }
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }

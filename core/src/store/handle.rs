@@ -221,13 +221,20 @@ impl Store {
         }
     }
 
-    /// Experimental: gives the free space in this member's file back to the system, and returns the
-    /// file's size in bytes, before and after. History takes space until it is compacted. The
-    /// member serves no calls meanwhile, so pass a long timeout.
+    /// Experimental: how much of the disk this member's file takes.
+    ///
+    /// **Errors**: `Unsupported` for a store in memory.
+    pub fn file_bytes(&self) -> Pending<'static, u64> {
+        self.ask(StoreRequest::FileBytes, |answer| content!(answer, StoreAnswer::FileBytes))
+    }
+
+    /// Experimental: gives the free space in this member's file back to the system, and returns
+    /// [`Store::file_bytes`]. History takes space until it is compacted. The member serves no calls
+    /// meanwhile, so pass a long timeout.
     ///
     /// **Errors**: `Unsupported` for a store in memory; `Io`, which also stops the member.
-    pub fn defragment(&self) -> Pending<'static, (u64, u64)> {
-        self.ask(StoreRequest::Defragment, |answer| content!(answer, StoreAnswer::Defragment))
+    pub fn defragment(&self) -> Pending<'static, u64> {
+        self.ask(StoreRequest::Defragment, |answer| content!(answer, StoreAnswer::FileBytes))
     }
 
     /// Executes a [`Txn`], or a single [`Operation`].

@@ -42,6 +42,7 @@ pub(super) enum StoreRequest {
     /// only if it has gone back.
     History(Revision),
     Defragment,
+    FileBytes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +85,7 @@ pub(super) enum StoreAnswer {
         formation: [u8; 16],
         revision: Revision,
     },
-    Defragment((u64, u64)),
+    FileBytes(u64),
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -352,7 +352,7 @@ table! {
         #[severity(Unready)] LostState = 505,
         /// The state machine of this node makes no progress.
         #[advice = "A callback blocks, and the detail says which. Or other groups, whose `apply` \
-            is slow, hold all of `memory_bytes_max`."]
+            is slow, hold all of `memory_bytes_max`. Or `raftctl defrag` runs."]
         #[runbook = "member-lags"]
         #[severity(Unready)] MachineStuck = 506,
         /// This node is behind.

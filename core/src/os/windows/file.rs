@@ -96,6 +96,10 @@ pub fn id_of(file: &File) -> io::Result<(u64, u64)> {
     Ok((0, index))
 }
 
+pub fn used_bytes(file: &File) -> io::Result<u64> {
+    Ok(file.metadata()?.len())
+}
+
 pub fn id_at(path: &Path) -> io::Result<(u64, u64)> {
     id_of(&open_with_access(path, FILE_READ_ATTRIBUTES)?)
 }

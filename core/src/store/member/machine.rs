@@ -132,14 +132,22 @@ impl AppliedStore {
         self.wake_readers();
     }
 
-    /// Returns the file's size, before and after. Blocks, but lets entries be applied in between.
-    pub fn defragment(&self) -> Result<(u64, u64)> {
+    /// Blocks.
+    pub fn file_bytes(&self) -> Result<u64> {
+        self.state().write().file_bytes()
+    }
+
+    /// Returns the size of the file afterwards. Blocks, but lets entries be applied in between.
+    pub fn defragment(&self) -> Result<u64> {
+        let bytes = self.file_bytes()?;
+        tracing::info!(bytes, "the store's file is being defragmented, and calls wait meanwhile");
         let state = self.state();
-        let before_bytes = state.write().file_bytes()?;
         while !state.write().defragment_some()? {
             std::thread::yield_now();
         }
-        Ok((before_bytes, state.write().file_bytes()?))
+        let bytes = self.file_bytes()?;
+        tracing::info!(bytes, "the store's file is defragmented");
+        Ok(bytes)
     }
 
     pub fn summary(&self) -> StateSummary {

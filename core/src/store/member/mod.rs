@@ -196,7 +196,12 @@ impl StoreMember {
                 self.reach(Freshness::Linearizable, deadline).await?;
                 let applied = self.applied.clone();
                 let work = self.scheduler.spawn_blocking(move || applied.defragment());
-                StoreAnswer::Defragment(work.timeout(timeout).await?)
+                StoreAnswer::FileBytes(work.timeout(timeout).await?)
+            }
+            StoreRequest::FileBytes => {
+                let applied = self.applied.clone();
+                let work = self.scheduler.spawn_blocking(move || applied.file_bytes());
+                StoreAnswer::FileBytes(work.timeout(timeout).await?)
             }
             StoreRequest::Health => StoreAnswer::Health(self.node.health()?),
             StoreRequest::Metrics => StoreAnswer::Metrics(self.node.metrics()?),

@@ -194,7 +194,7 @@ impl Tables {
     pub(super) fn file_bytes(&self) -> Result<u64> {
         self.check()?;
         let file = self.file.upgrade().expect("closed tables have a failure");
-        file.len().map_err(|error| failure(&self.path, error.into()))
+        file.used_bytes().map_err(|error| failure(&self.path, error.into()))
     }
 
     /// Moves the pages to the start of the file, and cuts off the rest. Call it after a commit.
