@@ -34,6 +34,7 @@ add_manual_program(cpp-epoll "${guides}/epoll.cpp" "${counts_runs}")
 
 if(LIBRAFT_TEST_LONG)
   add_manual_program(cpp-asio "${guides}/asio.cpp" "${counts_runs}")
+  set_tests_properties(cpp-asio PROPERTIES LABELS long)
 
   add_test_program(cpp-memory long programs/memory.cpp)
   target_compile_options(cpp-memory PRIVATE -O2)
