@@ -148,8 +148,8 @@ pub enum StoreSubcommand {
     },
     /// Give the free space in the file of a store on disk back to the system
     ///
-    /// Run it on the member's host, with --directory. That member serves no calls meanwhile, so take
-    /// one at a time, between `drain` and `undrain`.
+    /// Run it on the member's host, with --directory. That member serves no calls meanwhile, so
+    /// take one at a time, between `drain` and `undrain`.
     Defrag {
         #[command(flatten)]
         group: GroupTarget,
