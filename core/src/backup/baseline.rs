@@ -36,8 +36,9 @@ impl BackupBaseline {
         let listing = archive.listing(group_id)?;
         let read = |path: BackupPath| {
             let objects = archive.objects(path.chain)?;
-            match objects.manifest(path) {
-                Err(error) if error.code == Code::NotFound || objects.is_unusable(&error) => {
+            let read = || objects.manifest(path);
+            match read() {
+                Err(error) if error.code == Code::NotFound || objects.is_unusable(&error, read) => {
                     tracing::warn!(group = group_id, %error, "a backup is not relied on");
                     Ok(None)
                 }

@@ -227,8 +227,9 @@ impl ChainTip {
         if self.full_bytes.is_none() {
             return Ok(false);
         }
-        let Err(error) = objects.manifest(self.last) else { return Ok(false) };
-        if error.code != Code::NotFound && !objects.is_unusable(&error) {
+        let read = || objects.manifest(self.last);
+        let Err(error) = read() else { return Ok(false) };
+        if error.code != Code::NotFound && !objects.is_unusable(&error, read) {
             return Err(error);
         }
         tracing::warn!(group = self.chain.group_id, %error, "a chain cannot be continued");

@@ -199,10 +199,13 @@ impl<'a> ChainObjects<'a> {
 
     /// Whether a read has failed because of its object, which is damaged, cold or on a bad sector.
     /// A storage that is away or refuses this node would not answer for any other name either.
-    pub(crate) fn is_unusable(&self, error: &Error) -> bool {
+    /// It may just have returned, so the read must then fail `again`.
+    pub(crate) fn is_unusable<T>(&self, error: &Error, again: impl FnOnce() -> Result<T>) -> bool {
         let answers = || self.storage.get(&format!("{ROOT}{}/probe", self.chain), &mut Vec::new());
         error.code == Code::Corrupted
-            || matches!(error.code, Code::Io | Code::PermissionDenied) && answers().is_ok()
+            || matches!(error.code, Code::Io | Code::PermissionDenied)
+                && answers().is_ok()
+                && again().is_err()
     }
 
     pub(super) fn lost(&self, name: &str, what: &str) -> Error {

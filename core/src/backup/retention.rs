@@ -59,7 +59,8 @@ impl VerificationCache {
             }
             let interrupted = self.interrupted.take_if(|(path, _)| *path == step);
             let mut read_count = interrupted.map_or(0, |(_, count)| count);
-            let verified = objects.verify(step, &mut read_count, proceed);
+            let mut verify = || objects.verify(step, &mut read_count, proceed);
+            let verified = verify();
             match &verified {
                 Ok(()) if step.is_increment() => {
                     self.increments.insert(chain, Some(step.index));
@@ -67,7 +68,7 @@ impl VerificationCache {
                 Ok(()) => {
                     self.states.insert(step, true);
                 }
-                Err(error) if objects.is_unusable(error) => {
+                Err(error) if objects.is_unusable(error, &mut verify) => {
                     // The other states of its chain may share the damage.
                     self.states.retain(|other, is_intact| other.chain != chain || !*is_intact);
                     self.states.extend((!step.is_increment()).then_some((step, false)));

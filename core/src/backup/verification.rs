@@ -59,8 +59,11 @@ impl Archive<'_> {
             for ((hash, bytes), path) in blocks {
                 let block = Block { hash, bytes };
                 let objects = self.objects(chain)?;
-                match objects.read_stored_block(&block, None, &mut content) {
-                    Err(it) if objects.is_unusable(&it) => errors.push(ending_before(it, path)),
+                let mut get = || objects.read_stored_block(&block, None, &mut content);
+                match get() {
+                    Err(it) if objects.is_unusable(&it, &mut get) => {
+                        errors.push(ending_before(it, path))
+                    }
                     read => read?,
                 }
                 read += u64::from(bytes);
@@ -86,14 +89,17 @@ impl Archive<'_> {
         };
         let mut errors = Vec::from_iter(first_gap(listing, chain));
         for path in listing.manifests(chain) {
-            match objects.manifest(path) {
+            let read = || objects.manifest(path);
+            match read() {
                 Ok(manifest) => {
                     for block in manifest.stored_blocks() {
                         blocks.entry((block.hash, block.bytes)).or_insert(path);
                     }
                 }
                 Err(error) if error.code == Code::NotFound => {}
-                Err(error) if error.code == Code::NewerFormat || objects.is_unusable(&error) => {
+                Err(error)
+                    if error.code == Code::NewerFormat || objects.is_unusable(&error, read) =>
+                {
                     errors.push(ending_before(error, path));
                 }
                 Err(error) => return Err(error),

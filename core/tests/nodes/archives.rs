@@ -216,6 +216,24 @@ fn a_leader_continues_its_chain_after_an_outage_of_reads_and_begins_one_after_a_
 }
 
 #[test]
+fn an_outage_that_ends_just_after_a_failed_read_is_no_damage() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    let member = alone(&folder, |options| options);
+    propose(&member.group, "a").unwrap();
+    back_up(&member.group, &files).unwrap();
+    let is_away = AtomicBool::new(true);
+    let archive = hooked(&files, move |method, name| {
+        is_away.fetch_and(!name.ends_with("/probe"), SeqCst);
+        match method {
+            "get" if is_away.load(SeqCst) => Err(Error::rejected(Code::Io, "connection reset")),
+            _ => Ok(()),
+        }
+    });
+    assert_eq!(Archive::new(&*archive).verify(&mut |_, _| ()).unwrap_err().code, Code::Io);
+}
+
+#[test]
 fn a_restore_reads_increments_at_once_and_repeats_only_those_that_fail() {
     const COUNT: usize = 40;
     let [old, new] = [Folder::new(), Folder::new()];

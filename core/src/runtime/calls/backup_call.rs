@@ -191,12 +191,12 @@ impl BackupCall {
         }
         let storage = self.archive()?;
         let archive = Archive::new(&*storage).with_keys(&self.keys);
-        let point = RestorePoint::named(archive, &backup.name);
-        let Err(error) = point.and_then(|it| it.verify(&|| self.group.check_in_service())) else {
-            return Ok(Some(backup));
-        };
+        let proceed = || self.group.check_in_service();
+        let verify = || RestorePoint::named(archive, &backup.name)?.verify(&proceed);
+        let Err(error) = verify() else { return Ok(Some(backup)) };
         let chain = BackupChain::parse(&backup.chain).expect("a backup names its chain");
-        let is_lost = error.code == Code::NotFound || archive.objects(chain)?.is_unusable(&error);
+        let is_lost =
+            error.code == Code::NotFound || archive.objects(chain)?.is_unusable(&error, verify);
         // An archive that loses a second chain would lose a third.
         if !is_lost || self.damaged.replace(chain).is_some() {
             return Err(error.prefixed("the backup cannot be read back"));
