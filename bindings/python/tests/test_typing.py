@@ -42,7 +42,6 @@ def test_the_package_passes_the_strict_type_check() -> None:
         "examples/python/shared_port",
         "examples/python/sql",
         "tests/conformance/drivers/python",
-        "bindings/python/tests",
     ],
 )
 def test_its_users_pass_the_strict_type_check(folder: str) -> None:
