@@ -62,12 +62,12 @@ class [[nodiscard]] Result {
   Result(Expected from) : Result(from ? Result(*std::move(from)) : Result(from.error())) {}
 
   /// Convert a Result<bool> with `=`. In parentheses or braces, std::expected would test it.
-  template <typename Self>
-  operator std::expected<T, Error>(this Self &&self) {
-    if (!self) {
-      return std::unexpected(self.error());
+  operator std::expected<T, Error>() const & { return Result(*this); }
+  operator std::expected<T, Error>() && {
+    if (!has_value()) {
+      return std::unexpected(error());
     }
-    return std::forward<Self>(self).value();
+    return std::move(*this).value();
   }
 
   bool has_value() const noexcept { return content_.index() == 0; }
