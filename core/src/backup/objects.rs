@@ -199,7 +199,7 @@ impl<'a> ChainObjects<'a> {
 
     /// Whether a read has failed because of its object, which is damaged, cold or on a bad sector.
     /// A storage that is away or refuses this node would not answer for any other name either.
-    /// It may just have returned, so the read must then fail `again`.
+    /// The outage may have ended since the read, so the read must also fail `again`.
     pub(crate) fn is_unusable<T>(&self, error: &Error, again: impl FnOnce() -> Result<T>) -> bool {
         let answers = || self.storage.get(&format!("{ROOT}{}/probe", self.chain), &mut Vec::new());
         error.code == Code::Corrupted
