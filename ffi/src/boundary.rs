@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use libraft::internals::error::panic_text;
 use libraft::internals::os::file::path_from_bytes;
 use libraft::{Bytes, Code, Error, Result};
 
@@ -79,11 +80,7 @@ pub fn value<T>(fallback: T, body: impl FnOnce() -> T) -> T {
 #[cold]
 #[inline(never)]
 pub fn panicked(payload: &(dyn std::any::Any + Send)) -> Error {
-    let what = payload
-        .downcast_ref::<&str>()
-        .copied()
-        .or_else(|| payload.downcast_ref::<String>().map(String::as_str))
-        .unwrap_or("a panic without a message");
+    let what = panic_text(payload);
     Error::unknown(
         Code::Panicked,
         format!("libraft panicked, which is a defect of the library; please report: {what}"),

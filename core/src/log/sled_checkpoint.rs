@@ -22,7 +22,7 @@ use crate::os;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::{Mutex, RwLock};
 use crate::os::process::with_signals_blocked;
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result, panic_text};
 
 /// sled puts tree nodes that are larger than a quarter of this into separate files, and
 /// never syncs those.
@@ -357,9 +357,7 @@ fn guarded<T>(folder: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T
             Err(Error::rejected(Code::Corrupted, message))
         }
         Err(panic) => {
-            let text = panic.downcast_ref::<String>().cloned();
-            let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| text.to_string()));
-            let text = text.unwrap_or_default();
+            let text = panic_text(&*panic);
             // sled also panics on OS errors, for example if its final sync fails when
             // it is dropped.
             if text.contains("Os { code: ") {

@@ -36,6 +36,7 @@ use crate::deliberate::{Bug, is_on};
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::Index;
 
+mod adapters;
 pub(crate) mod alarm;
 pub(crate) mod cancellable;
 pub(crate) mod evaluation;

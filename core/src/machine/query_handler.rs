@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::traits::catch_panic;
+use super::adapters::catch_panic;
 use super::{MachineResult, Reply};
 
 /// Answers the queries of a concurrent or on-disk state machine in place of its `query`, so that

@@ -1,15 +1,13 @@
 //! One trait for each kind of state machine, and [`Machine`], which holds any of them.
 
 use std::fmt;
-use std::marker::PhantomData;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 
+use super::adapters::{Concurrent, InMemory, OnDisk, Saver};
 use super::{
-    Alarm, AppliedEntry, Apply, Batch, EntryResult, Evaluation, IntoEntryResult, MachineError,
-    MachineKind, MachineResult, Opened, QueryHandler, Reply, Request, RequestHandler, Saved,
-    SnapshotReader, SnapshotSaver, SnapshotWriter,
+    Alarm, AppliedEntry, Batch, Evaluation, IntoEntryResult, MachineError, MachineResult,
+    QueryHandler, RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
 use crate::types::ids::Index;
 
@@ -258,7 +256,7 @@ pub trait PreparedSnapshot: Sized + Send + 'static {
     /// [`Node::close`](crate::Node::close) waits for it.
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()>;
 
-    /// This view as an answer to [`Request::PrepareSnapshot`].
+    /// This view as an answer to [`PrepareSnapshot`](super::Request::PrepareSnapshot).
     fn into_saver(self) -> Box<dyn SnapshotSaver> {
         Box::new(Saver(Some(self)))
     }
@@ -331,17 +329,17 @@ impl Machine {
 
     /// A state machine in memory.
     pub fn in_memory<R: IntoEntryResult>(machine: impl StateMachine<R>) -> Machine {
-        Machine::deferred(InMemory(PanicGuarded::new(machine), PhantomData))
+        Machine::deferred(InMemory::new(machine))
     }
 
     /// A state machine in memory that applies entries while it is saved.
     pub fn concurrent<R: IntoEntryResult>(machine: impl ConcurrentStateMachine<R>) -> Machine {
-        Machine::deferred(Concurrent(PanicGuarded::new(machine), PhantomData))
+        Machine::deferred(Concurrent::new(machine))
     }
 
     /// A state machine that stores its own state.
     pub fn on_disk<R: IntoEntryResult>(machine: impl OnDiskStateMachine<R>) -> Machine {
-        Machine::deferred(OnDisk(PanicGuarded::new(machine), PhantomData))
+        Machine::deferred(OnDisk::new(machine))
     }
 
     /// A state machine of any kind that may answer later, from another thread or a task.
@@ -425,221 +423,5 @@ impl<M: StateMachine> From<M> for Machine {
 impl fmt::Debug for Machine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Machine").field(&self.handler.kind()).finish()
-    }
-}
-
-/// A state machine that is not called again after a panic, which may have left it inconsistent.
-struct PanicGuarded<M> {
-    machine: M,
-    panic: Option<MachineError>,
-}
-
-impl<M> PanicGuarded<M> {
-    fn new(machine: M) -> PanicGuarded<M> {
-        PanicGuarded { machine, panic: None }
-    }
-
-    fn call<T>(&mut self, method: impl FnOnce(&mut M) -> MachineResult<T>) -> MachineResult<T> {
-        self.check()?;
-        let result = catch_panic(|| method(&mut self.machine));
-        result.inspect_err(|panic| self.panic = Some(panic.clone()))?
-    }
-
-    /// For a method that changes nothing, so that its panic leaves the state intact.
-    fn read<T>(&self, method: impl FnOnce(&M) -> MachineResult<T>) -> MachineResult<T> {
-        self.check()?;
-        catch_panic(|| method(&self.machine))?
-    }
-
-    fn check(&self) -> MachineResult<()> {
-        let failed = |panic| Err(MachineError::new(format!("in an earlier call, {panic}")));
-        self.panic.as_ref().map_or(Ok(()), failed)
-    }
-}
-
-fn entry_results<R: IntoEntryResult>(results: Vec<R>) -> Vec<EntryResult> {
-    results.into_iter().map(R::into_entry_result).collect()
-}
-
-pub(super) fn catch_panic<T>(call: impl FnOnce() -> T) -> MachineResult<T> {
-    catch_unwind(AssertUnwindSafe(call)).map_err(|panic| {
-        let formatted = panic.downcast_ref::<String>().map(String::as_str);
-        let text = formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-        MachineError::new(format!("the state machine panicked: {text}"))
-    })
-}
-
-struct InMemory<M, R>(PanicGuarded<M>, PhantomData<fn() -> R>);
-
-impl<M: StateMachine<R>, R: IntoEntryResult> RequestHandler for InMemory<M, R> {
-    fn kind(&self) -> MachineKind {
-        MachineKind::InMemory
-    }
-
-    fn quick(&self) -> bool {
-        self.0.machine.quick()
-    }
-
-    fn evaluates_from(&self) -> Option<u64> {
-        self.0.machine.evaluates_from()
-    }
-
-    fn alarm(&self) -> Option<Alarm> {
-        self.0.machine.alarm()
-    }
-
-    fn restores_asynchronously(&self) -> bool {
-        false
-    }
-
-    fn handle(&mut self, request: Request) {
-        let machine = &mut self.0;
-        match request {
-            Request::Open(reply) => reply.send(Ok(Opened::default())),
-            Request::Apply(Apply { entries, reply }) => {
-                reply.send(machine.call(|m| m.apply(&entries)).map(entry_results))
-            }
-            Request::SaveSnapshot(mut writer, reply) => {
-                reply.send(
-                    machine.call(|m| m.save_snapshot(&mut *writer)).map(|()| writer.finish()),
-                );
-            }
-            Request::RestoreSnapshot(mut reader, reply) => {
-                reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
-            }
-            Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
-            Request::Evaluate(batch, reply) => reply.send(machine.read(|m| m.evaluate(&batch))),
-            Request::Sync(_) | Request::PrepareSnapshot(_) => refuse(request),
-        }
-    }
-}
-
-struct Concurrent<M, R>(PanicGuarded<M>, PhantomData<fn() -> R>);
-
-impl<M: ConcurrentStateMachine<R>, R: IntoEntryResult> RequestHandler for Concurrent<M, R> {
-    fn kind(&self) -> MachineKind {
-        MachineKind::Concurrent
-    }
-
-    fn concurrent_queries(&self) -> Option<QueryHandler> {
-        self.0.machine.concurrent_queries()
-    }
-
-    fn quick(&self) -> bool {
-        self.0.machine.quick()
-    }
-
-    fn evaluates_from(&self) -> Option<u64> {
-        self.0.machine.evaluates_from()
-    }
-
-    fn alarm(&self) -> Option<Alarm> {
-        self.0.machine.alarm()
-    }
-
-    fn restores_asynchronously(&self) -> bool {
-        false
-    }
-
-    fn handle(&mut self, request: Request) {
-        let machine = &mut self.0;
-        match request {
-            Request::Open(reply) => reply.send(Ok(Opened::default())),
-            Request::Apply(Apply { entries, reply }) => {
-                reply.send(machine.call(|m| m.apply(&entries)).map(entry_results))
-            }
-            Request::PrepareSnapshot(reply) => {
-                reply.send(machine.call(M::prepare_snapshot).map(PreparedSnapshot::into_saver));
-            }
-            Request::RestoreSnapshot(mut reader, reply) => {
-                reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
-            }
-            Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
-            Request::Evaluate(batch, reply) => reply.send(machine.read(|m| m.evaluate(&batch))),
-            Request::Sync(_) | Request::SaveSnapshot(..) => refuse(request),
-        }
-    }
-}
-
-struct OnDisk<M, R>(PanicGuarded<M>, PhantomData<fn() -> R>);
-
-impl<M: OnDiskStateMachine<R>, R: IntoEntryResult> RequestHandler for OnDisk<M, R> {
-    fn kind(&self) -> MachineKind {
-        MachineKind::OnDisk
-    }
-
-    fn concurrent_queries(&self) -> Option<QueryHandler> {
-        self.0.machine.concurrent_queries()
-    }
-
-    fn quick(&self) -> bool {
-        self.0.machine.quick()
-    }
-
-    fn evaluates_from(&self) -> Option<u64> {
-        self.0.machine.evaluates_from()
-    }
-
-    fn alarm(&self) -> Option<Alarm> {
-        self.0.machine.alarm()
-    }
-
-    fn restores_asynchronously(&self) -> bool {
-        false
-    }
-
-    fn handle(&mut self, request: Request) {
-        let machine = &mut self.0;
-        match request {
-            Request::Open(reply) => {
-                reply.send(machine.call(M::open).map(|applied_index| Opened { applied_index }));
-            }
-            Request::Apply(Apply { entries, reply }) => {
-                reply.send(machine.call(|m| m.apply(&entries)).map(entry_results))
-            }
-            Request::Sync(reply) => reply.send(machine.call(M::sync)),
-            Request::PrepareSnapshot(reply) => {
-                reply.send(machine.call(M::prepare_snapshot).map(PreparedSnapshot::into_saver));
-            }
-            Request::RestoreSnapshot(mut reader, reply) => {
-                reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
-            }
-            Request::Query(data, reply) => reply.send(machine.read(|m| m.query(&data))),
-            Request::Evaluate(batch, reply) => reply.send(machine.read(|m| m.evaluate(&batch))),
-            Request::SaveSnapshot(..) => refuse(request),
-        }
-    }
-}
-
-/// Fails a request that the library never sends to this kind of state machine.
-fn refuse(request: Request) {
-    let (kind, _, reply) = request.into_parts();
-    reply.fail(MachineError::new(format!("this kind of state machine has no `{}`", kind.name())));
-}
-
-/// Holds `None` once the view is saved.
-struct Saver<P>(Option<P>);
-
-impl<P: PreparedSnapshot> SnapshotSaver for Saver<P> {
-    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
-        if let Some(prepared) = self.0.take() {
-            let saved = catch_panic(|| prepared.save(&mut *writer)).and_then(|saved| saved);
-            reply.send(saved.map(|()| writer.finish()));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_panic_is_reported_with_its_text_and_fails_all_later_calls() {
-        let mut guarded = PanicGuarded::new(0);
-        guarded.call::<()>(|_| Err(MachineError::new("an error is no panic"))).unwrap_err();
-        let error = guarded.call::<()>(|count| panic!("at {count}")).unwrap_err();
-        assert_eq!(error.message, "the state machine panicked: at 0");
-        let error = guarded.call(|count| Ok(*count)).unwrap_err();
-        assert_eq!(error.message, "in an earlier call, the state machine panicked: at 0");
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result, panic_text};
 
 /// Holds the part of a node's log that has outlived the journal: votes, memberships, and entries
 /// that are not compacted yet. The default is sled. To use another ordered key-value store,
@@ -61,8 +61,6 @@ impl fmt::Debug for dyn CheckpointStore {
 /// Calls a method of the program's store, and converts a panic into an error.
 pub(crate) fn guarded<T>(call: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-        Err(Error::rejected(Code::Io, format!("it panicked: {text}")))
+        Err(Error::rejected(Code::Io, format!("it panicked: {}", panic_text(&*panic))))
     })
 }

@@ -5,6 +5,7 @@
 //! exceptions of the other languages from the enums below. The numbers of the codes are part of the
 //! ABI: they are written out, grouped by hundreds, and never change their meaning.
 
+use std::any::Any;
 use std::fmt;
 use std::io;
 
@@ -570,6 +571,12 @@ impl fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+/// The message of a panic that was caught.
+pub fn panic_text(panic: &(dyn Any + Send)) -> &str {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
+}
 
 #[cfg(test)]
 mod tests {
