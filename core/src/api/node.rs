@@ -302,30 +302,15 @@ impl Node {
         }
     }
 
-    /// Answers the requests that other processes of this host send to `name` with a
-    /// [`ControlClient`](crate::ControlClient). They use the socket in the data directory, which
-    /// only root and the user of this process can open. Clients of other hosts need the role admin.
-    ///
-    /// **Threads**: `handler` is called on one thread for all clients, in the order of each one's
-    /// requests. It must not block: [`Scheduler::spawn`] makes a [`Pending`] of a future. That call
-    /// is cancelled if the client gives up or disconnects.
-    ///
-    /// **Errors**: `InvalidArgument` if another handler has this name; `Forked`.
-    #[cfg(feature = "internals")]
-    #[doc(hidden)]
-    pub fn add_control_handler(
-        &self,
-        name: &str,
-        handler: impl Fn(Bytes) -> Pending<'static, Bytes> + Send + Sync + 'static,
-    ) -> Result<Registration> {
-        self.add_client_handler(name, move |request, role| {
-            role.check(ClientRole::Admin).map(|()| handler(request))
-        })
-    }
-
     internal! {
-        /// Like `add_control_handler`, but `handler` gets the requests of all clients, each with
-        /// its role, and must refuse those that the role does not allow.
+        /// Answers the requests that a [`ControlClient`](crate::ControlClient) sends to `name`.
+        /// `handler` gets the role of the client, and must refuse what that role does not allow.
+        ///
+        /// **Threads**: `handler` is called on one thread for all clients, in the order of each
+        /// one's requests. It must not block: [`Scheduler::spawn`] makes a [`Pending`] of a future.
+        /// That call is cancelled if the client gives up or disconnects.
+        ///
+        /// **Errors**: `InvalidArgument` if another handler has this name; `Forked`.
         fn add_client_handler(
             &self,
             name: &str,

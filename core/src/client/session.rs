@@ -41,7 +41,7 @@ fn start_caller(scheduler: &Scheduler, stream: Box<dyn Stream>) -> Result<Contro
 }
 
 /// A connection to a control handler of a node, which is usually in another process of this
-/// host: see [`Node::add_control_handler`](crate::Node::add_control_handler). Dropping it closes
+/// host: see [`Node::add_client_handler`](crate::Node::add_client_handler). Dropping it closes
 /// the connection.
 ///
 /// **Threads**: calls may be made from any thread, and many may be in flight.

@@ -225,12 +225,6 @@ impl Directory {
         self.snapshot_path.clone()
     }
 
-    /// The folder for files that are needed only while the node is open. It exists, and was
-    /// emptied on open.
-    pub fn temporary_directory(&self) -> PathBuf {
-        self.path.join("tmp")
-    }
-
     /// Keeps other processes out until the result is dropped, even after `release`.
     pub(crate) fn keep_locked(&self) -> Option<KeptLock> {
         self.locks.first().map(DirectoryLock::keep)

@@ -260,12 +260,12 @@ fn a_log_of_another_node_is_refused() {
 fn what_a_node_left_in_tmp_is_gone_after_the_next_opening() {
     let scratch = Scratch::new("tmp");
     let directory = open(&scratch.path("node")).unwrap();
-    let folder = directory.temporary_directory().join("export");
+    let folder = scratch.path("node/tmp/export");
     fs::create_dir(&folder).unwrap();
     fs::write(folder.join("part"), "left over").unwrap();
     directory.release().unwrap();
-    let again = open(&scratch.path("node")).unwrap();
-    assert_eq!(fs::read_dir(again.temporary_directory()).unwrap().count(), 0);
+    let _again = open(&scratch.path("node")).unwrap();
+    assert_eq!(fs::read_dir(scratch.path("node/tmp")).unwrap().count(), 0);
 }
 
 #[test]

@@ -43,7 +43,8 @@ fn a_control_handler_answers_out_of_order_and_with_its_errors() {
             }
         })
     };
-    let _registration = node.add_control_handler("echo", handler).unwrap();
+    let _registration =
+        node.add_client_handler("echo", move |request, _| Ok(handler(request))).unwrap();
     let own = Scheduler::new().unwrap();
     let connect = |name| ControlClient::connect(&own, &folder.node(1), name, TIMEOUT);
     assert_eq!(connect("other").unwrap_err().code, Code::NotFound);
@@ -89,7 +90,8 @@ fn the_call_of_a_handler_ends_when_its_client_cancels_it_or_disconnects() {
         };
         Pending::with_limits(move |limits| tasks.spawn(limits.unless_ended(work)))
     };
-    let _registration = node.add_control_handler("wait", handler).unwrap();
+    let _registration =
+        node.add_client_handler("wait", move |request, _| Ok(handler(request))).unwrap();
     let own = Scheduler::new().unwrap();
     let client = ControlClient::connect(&own, &folder.node(1), "wait", TIMEOUT).unwrap();
     let (call, canceller) = client.call(b"cancelled").cancellable();
@@ -121,7 +123,8 @@ fn a_request_whose_client_has_gone_before_it_was_read_has_no_effect() {
         let _ = resumed.lock().unwrap().recv();
         tasks.spawn(async { Ok(request) })
     };
-    let _registration = node.add_control_handler("h", handler).unwrap();
+    let _registration =
+        node.add_client_handler("h", move |request, _| Ok(handler(request))).unwrap();
     let mut first = connect(&folder);
     let [mut leaving, mut staying] = [(); 2].map(|()| connect(&folder));
     send(&mut *first, &call(1));
@@ -142,7 +145,8 @@ fn one_thread_serves_all_clients() {
         sender.send(std::thread::current().id()).unwrap();
         tasks.spawn(std::future::pending())
     };
-    let _registration = node.add_control_handler("h", handler).unwrap();
+    let _registration =
+        node.add_client_handler("h", move |request, _| Ok(handler(request))).unwrap();
     let mut clients = Vec::from_iter((0..100).map(|_| connect(&folder)));
     for client in clients.iter_mut() {
         send(&mut **client, &call(0));
