@@ -21,12 +21,23 @@ pub struct List {
     pub is_defective: bool,
     /// Whether a comparison finds another state than on the other members.
     pub differs: bool,
+    /// Whether its results are other ones than on the other members.
+    pub miscounts: bool,
 }
 
 impl List {
     pub fn new(quick: bool) -> (List, Applied) {
         let applied = Applied::default();
-        (List { applied: applied.clone(), quick, is_defective: false, differs: false }, applied)
+        (
+            List {
+                applied: applied.clone(),
+                quick,
+                is_defective: false,
+                differs: false,
+                miscounts: false,
+            },
+            applied,
+        )
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<Bytes>> {
@@ -70,7 +81,8 @@ impl StateMachine for List {
                 drop(applied);
                 return Err(MachineError::new("a defect of the program"));
             }
-            results.push(Bytes::copy_from_slice(&(applied.len() as u64).to_le_bytes()));
+            let position = applied.len() as u64 + u64::from(self.miscounts);
+            results.push(Bytes::copy_from_slice(&position.to_le_bytes()));
             // A copy, because the entry is a slice of a larger buffer, which would
             // otherwise stay in memory.
             applied.push(Bytes::copy_from_slice(&entry.data));

@@ -24,6 +24,7 @@
 //! - `LIST_MEMBER_JOINS`: it starts the group without initial members.
 //! - `LIST_MEMBER_DEFECT`: its state machine fails on a poisoned entry.
 //! - `LIST_MEMBER_COMPARES`: the members compare their states. With `differs`, its own differs.
+//! - `LIST_MEMBER_MISCOUNTS`: its state machine returns wrong results.
 //! - `LIST_MEMBER_SNAPSHOTS`: its `snapshot_directory`.
 //! - `LIST_MEMBER_LOG`: it logs at level info to standard error.
 //! - `LIST_MEMBER_KEEPS_LOG`: the size of its log never triggers a snapshot.
@@ -144,6 +145,7 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     let (mut list, applied) = List::new(quick == "1");
     list.is_defective = is_set("LIST_MEMBER_DEFECT");
     list.differs = std::env::var_os("LIST_MEMBER_COMPARES").is_some_and(|how| how == "differs");
+    list.miscounts = is_set("LIST_MEMBER_MISCOUNTS");
     let group = node.start_group(group_options, list)?;
     println!("ready");
     serve(&node, &group, &applied, directory)?;

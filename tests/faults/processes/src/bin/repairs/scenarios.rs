@@ -19,7 +19,7 @@ pub struct Scenario {
 
 type Run = fn(&mut Deployment, &mut Operator);
 
-pub const SCENARIOS: [Scenario; 23] = [
+pub const SCENARIOS: [Scenario; 24] = [
     scenario("member-is-down", "a process died", 3, process_died),
     scenario("member-is-down", "a directory was emptied", 3, directory_emptied),
     scenario("member-is-down", "a host is gone", 3, machine_gone),
@@ -42,6 +42,7 @@ pub const SCENARIOS: [Scenario; 23] = [
     scenario("state-machine-fails", "a new program applies the entry", 3, poison_applied),
     scenario("state-machine-fails", "the entry is skipped", 3, poison_skipped),
     scenario("state-machine-fails", "a state differs", 3, state_differs),
+    scenario("state-machine-fails", "results differ", 3, results_differ),
     scenario("member-lags", "its disk stalls", 3, member_lags),
 ];
 
@@ -527,6 +528,14 @@ fn state_differs(nodes: &mut Deployment, operator: &mut Operator) {
     }
     operator.sees_kind(1, "state_differs");
     nodes.set_variable(1, "LIST_MEMBER_COMPARES", "agrees");
+    empty(nodes, operator, 1);
+}
+
+fn results_differ(nodes: &mut Deployment, operator: &mut Operator) {
+    nodes.set_variable(1, "LIST_MEMBER_MISCOUNTS", "1");
+    nodes.restart(1);
+    operator.sees_kind(1, "results_differ");
+    nodes.options.borrow_mut().variables.remove(&1);
     empty(nodes, operator, 1);
 }
 
