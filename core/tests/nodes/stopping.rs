@@ -223,6 +223,12 @@ fn a_learner_applies_the_last_write_of_a_leader_that_stops_at_once() {
         change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
         propose(&leader.group, "first").unwrap();
         same_texts(&learner.probe, &leader.probe);
+        // After a snapshot, a leader sends one append at a time until the member has answered one.
+        let appended = propose(&leader.group, "second").unwrap().index;
+        eventually("the learner's answer", || {
+            let members = leader.group.members().unwrap();
+            members.iter().all(|member| member.match_index >= appended).then_some(())
+        });
         let node = leader.node.clone();
         let group = leader.group.clone();
         let stop = move |_| {
@@ -230,10 +236,10 @@ fn a_learner_applies_the_last_write_of_a_leader_that_stops_at_once() {
             stopping.on_complete(drop).unwrap();
         };
         leader.group.propose("last").on_complete_quick(stop).unwrap();
-        let has_both = || (learner.probe.texts() == ["first", "last"]).then_some(());
+        let has_all = || (learner.probe.texts() == ["first", "second", "last"]).then_some(());
         eventually(
             if closes_node { "applying after close" } else { "applying after stop" },
-            has_both,
+            has_all,
         );
     }
 }
