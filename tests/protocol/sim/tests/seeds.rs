@@ -11,8 +11,7 @@ use libraft_sim::observation::Violation;
 use libraft_sim::runner::{once_failed, run_many, run_one};
 use libraft_sim::{Counters, Report, Settings};
 
-/// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `.ci/run` run fewer:
-/// see `tests/run`.
+/// The seeds that run without `LIBRAFT_WORLDS`. The parts of `tests/run` run fewer.
 const WORLDS: Range<u64> = 1..4_001;
 /// Fewer worlds may lack some kinds of faults by chance, so `MINIMUMS` is not checked for them.
 const COUNTED_MIN: u64 = 200;
