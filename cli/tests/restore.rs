@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 
 use libraft::backup::Archive;
 use libraft::internals::snapshot::DirectoryStorage;
-use libraft::{Backup, Code, Error, GroupOptions, Node, NodeOptions, ProblemKind, Storage, Store};
+use libraft::{
+    Backup, BackupKey, Code, Error, GroupOptions, Node, NodeOptions, ProblemKind, Storage, Store,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -72,6 +74,13 @@ impl Site {
         self.store().put("key", value).wait().unwrap();
         let archive = self.options.backup_to.clone().unwrap();
         self.store().group().unwrap().backup(archive).wait().unwrap()
+    }
+
+    /// A store appends the ticks of its clock at any time, and a node that closes backs them up.
+    fn close_with_last_backup(&mut self) -> Backup {
+        self.close();
+        let keys = BackupKey::parse_list(&self.options.backup_key).unwrap();
+        Archive::new(&*self.archive("archive")).with_keys(&keys).newest(7, None).unwrap().unwrap()
     }
 
     fn value(&self) -> Option<String> {
@@ -159,7 +168,8 @@ fn a_store_returns_to_an_index_and_an_older_formation_that_went_further_is_shown
     for _ in 0..100 {
         site.store().put("key", "mistake").wait().unwrap();
     }
-    let last = site.back_up("mistake");
+    site.back_up("mistake");
+    let last = site.close_with_last_backup();
 
     site.start_on_new_disks("shop", 3);
     let beyond = (last.index + 1).to_string();
@@ -184,8 +194,7 @@ fn a_backup_that_is_ahead_of_a_recovery_is_reported_until_it_is_acknowledged() {
     let put = || site.store().put("key", "new").wait();
     (0..10).find_map(|_| put().ok()).expect("two of three elect a leader");
     site.back_up("newer");
-    site.close();
-    let ahead = Archive::new(&*site.archive("archive")).newest(7, None).unwrap().unwrap();
+    let ahead = site.close_with_last_backup();
     std::fs::rename(site.directory(3), site.directory(0)).unwrap();
     let archive = site.folder.join("archive");
     let archive = archive.to_str().unwrap();
