@@ -132,6 +132,30 @@ fn a_state_on_disk_is_read_once_and_returns_to_an_index_within_an_increment() {
 }
 
 #[test]
+fn an_entry_that_was_skipped_does_not_return_with_a_restore() {
+    let folder = Folder::new();
+    let archive = open_archive(&folder.node(9));
+    let Member { node, group, .. } = alone(&folder, |options| options);
+    let restart = |group: Group, behaviour| {
+        group.stop().wait().unwrap();
+        node.start_group(group_options(&[]), recorder(behaviour).0).unwrap()
+    };
+    // It outweighs the later entries, which would therefore continue its chain.
+    propose(&group, &large(1)).and_then(|_| back_up(&group, &archive)).unwrap();
+    group.take_snapshot().wait().unwrap();
+    let index = propose(&group, "poison").unwrap().index;
+    back_up(&group, &archive).unwrap();
+
+    let fail = Box::new(|| Err(std::io::Error::other("poison").into()));
+    let group = restart(group, Behaviour { before_apply: Some(fail), ..Behaviour::default() });
+    eventually("the skip", || group.skip_entry(index).wait().ok());
+    let group = restart(group, Behaviour::default());
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    let backup = propose(&group, "after").and_then(|_| back_up(&group, &archive)).unwrap();
+    assert_eq!(texts_at(&archive, &backup.name, "").unwrap()[1..], ["after"]);
+}
+
+#[test]
 fn entries_are_replayed_with_their_machine_versions_and_idempotency_keys() {
     struct Versions(Arc<Mutex<Vec<u64>>>);
     impl StateMachine for Versions {

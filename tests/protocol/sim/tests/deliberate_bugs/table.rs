@@ -76,7 +76,7 @@ impl Suite {
     /// Environment variables that make the tests long enough to find the bugs.
     pub fn settings(self) -> &'static [(&'static str, &'static str)] {
         match self {
-            // In an optimised build, many more runs than in the unit tests take only seconds.
+            // Some bugs need more runs than the unit tests make.
             Suite::Core => &[("REPLICA_SEEDS", "300")],
             Suite::Nodes => &[],
             Suite::PowerCut => &[("LIBRAFT_POWER_CUTS", "400")],
@@ -709,7 +709,14 @@ pub const TABLE: &[Row] = &[
     row(Bug::ApplyARetryWhoseKeyHasExpired, &[worlds(200)]),
     row(Bug::ForgetTheKeysSinceTheSnapshot, &[worlds(200)]),
     row(Bug::RestoreABackupWithoutItsKeys, &[worlds(200)]),
-    row(Bug::ContinueAChainAfterASkip, &[worlds(200)]),
+    row(
+        Bug::ContinueAChainAfterASkip,
+        &[By::Test {
+            suite: Suite::Nodes,
+            module: "increments",
+            name: "an_entry_that_was_skipped_does_not_return_with_a_restore",
+        }],
+    ),
     row(Bug::RestoreBeyondThePoint, &[worlds(200)]),
     row(Bug::QueryWithoutAReadIndex, &[worlds(40)]),
     row(Bug::ApplyBesideAQuery, &[worlds(200)]),
