@@ -26,7 +26,8 @@ pub struct View {
     pub voters: [Vec<(RaftId, Place)>; 2],
     /// The replica has applied something. Until then, a crash may take its first snapshot.
     pub has_applied: bool,
-    /// The survivors that the source of a recovery waits for, until it has led.
+    /// The survivors that the source of a recovery waits for, until it has committed as leader.
+    /// A power cut before then can make it wait again.
     pub awaited: Vec<Place>,
     /// The replica has met another formation and stopped permanently.
     pub has_stopped: bool,
@@ -108,11 +109,11 @@ impl World {
         let view = known.views.entry(group_id).or_insert(View::new(formation, raft_id));
         view.formation = formation;
         view.raft_id = raft_id;
-        view.commit = if status.first_index > 0 { commit_index } else { view.commit };
-        view.has_applied |= status.applied_index > 0;
-        if status.role == Role::Leader {
+        if status.role == Role::Leader && commit_index > view.commit {
             view.awaited.clear();
         }
+        view.commit = if status.first_index > 0 { commit_index } else { view.commit };
+        view.has_applied |= status.applied_index > 0;
         let mut problems = status.warning.iter().chain(&status.failure);
         if problems.any(|problem| matches!(problem.code, Code::RestoreFailed | Code::Corrupted)) {
             view.lacks_state = true;

@@ -54,6 +54,9 @@ fn place_of(directory: &PeerIdentity) -> Place {
 impl World {
     /// Recovers without some nodes, whether or not any group loses its majority with them.
     pub fn recover_without_some(&mut self) {
+        if let Some(lost) = self.holders_of_a_whole_group() {
+            return drop(self.recover(&lost));
+        }
         let nodes = self.nodes.len();
         let lost = match self.random.below(8) {
             0 => 0,
@@ -62,6 +65,18 @@ impl World {
         };
         let lost = self.random.sample((0..nodes).collect(), lost);
         self.recover(&lost);
+    }
+
+    /// Every other time, all nodes of a group that the catalog can outlive. Nodes that are chosen
+    /// at random rarely take a whole group with them.
+    fn holders_of_a_whole_group(&mut self) -> Option<Vec<usize>> {
+        if self.ledger.is_none() || self.random.once_in(2) {
+            return None;
+        }
+        let holders = |group_id| self.holders(group_id).map(|(node, _)| node.index).collect();
+        let mut choices: Vec<Vec<usize>> = (1..=self.groups.len() as u64).map(holders).collect();
+        choices.retain(|lost| !lost.is_empty() && self.catalog_survives(lost));
+        self.random.pick(&choices).cloned()
     }
 
     /// Gives up these nodes, makes a plan for all others, and begins to apply it. Returns the
